@@ -36,3 +36,6 @@ export function tryOrUndefined<T>(compute: () => T): T | undefined {
     return undefined;
   }
 }
+
+/** Returns the first line of an error's message. Parsers quote their input on the following lines. */
+export const firstLineOf = (error: unknown): string => messageOf(error).split('\n', 1)[0]!;

@@ -166,7 +166,7 @@ export const atomicObject: typeof closedObject = (properties, options) =>
  * Returns the schema extensions that tell kubectl and the API server (api/server/schema/merge-keys.ts) how to
  * merge a list in a strategic merge patch.
  */
-const mergedBy = (key: string | false | undefined) =>
+export const mergedBy = (key: string | false | undefined) =>
   !key ? {} : { 'x-kubernetes-patch-strategy': 'merge', 'x-kubernetes-patch-merge-key': key };
 
 interface ListOptions {

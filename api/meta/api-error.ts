@@ -221,3 +221,5 @@ function reasonOfCode(code: number): Reason {
   const match = (Object.keys(reasons) as Reason[]).find((reason) => reasons[reason].status === code);
   return match ?? (code >= 500 ? 'InternalError' : 'BadRequest');
 }
+
+export const causeText = ({ field, message }: Cause): string => `${field}: ${message}`;

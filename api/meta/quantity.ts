@@ -257,3 +257,10 @@ export function resourceList(amounts: ResourceAmounts): ResourceList {
       .map(([name, amount]) => [name, canonicalQuantity(formatAmount(name, amount))]),
   );
 }
+
+/** Unlike `resourceList`, keeps amounts of zero or less. */
+export function formatAmounts(amounts: ResourceAmounts): ResourceList {
+  return Object.fromEntries(
+    Object.entries(amounts).map(([name, amount]) => [name, formatAmount(name, amount)]),
+  );
+}

@@ -5,6 +5,7 @@
 import { sizingPolicy } from '../../api/kinds/autoscaling/apply-recommendation.ts';
 import {
   formatAmount,
+  formatAmounts,
   formatMebibytes,
   type ResourceAmounts,
   resourceList,
@@ -107,21 +108,15 @@ function asJson({ gains, frees: total, allocatable, unmeasured }: ResizePlan) {
       tasks,
       requests: resourceList(requests),
       target: resourceList(target),
-      frees: signed(frees),
+      frees: formatAmounts(frees),
       share,
       mode: sizingPolicy(job)?.mode ?? 'Recommend',
       scaledBy: scaledBy(job),
       since: job.status.recommendation?.since,
       enoughSince: job.status.recommendation?.enoughSince,
     })),
-    frees: signed(total),
+    frees: formatAmounts(total),
     cell: resourceList({ cpu, memory }),
     unmeasured: unmeasured.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`),
   };
-}
-
-function signed(amounts: ResourceAmounts): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(amounts).map(([name, amount]) => [name, formatAmount(name, amount)]),
-  );
 }

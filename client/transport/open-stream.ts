@@ -4,7 +4,8 @@
  */
 import type { IncomingMessage } from 'node:http';
 import WebSocket from 'ws';
-import { ApiError, type Status } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { responseError } from '../../api/meta/response-error.ts';
 import { socketOptions, streamProtocols } from '../../api/meta/streams/stream-channels.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
@@ -13,7 +14,6 @@ import { knownServers } from '../access/known-servers.ts';
 import { ChannelSocket } from './channel-socket.ts';
 
 const handshakeTimeoutMs = 15_000;
-const maxErrorBytes = 64 * 1024;
 
 /**
  * Opens a WebSocket stream to `path`, which includes the query string. If the server rejects the request,
@@ -47,7 +47,7 @@ function opened(socket: WebSocket): Promise<void> {
       reject(new ApiError('ServiceUnavailable', `cannot open the stream: ${error.message}`, {}, error)),
     );
     socket.once('unexpected-response', (_request: unknown, response: IncomingMessage) => {
-      responseError(response)
+      responseError(response, 'the server')
         .then(reject, reject)
         .finally(() => socket.terminate());
     });
@@ -56,25 +56,4 @@ function opened(socket: WebSocket): Promise<void> {
       resolve();
     });
   });
-}
-
-async function responseError(response: IncomingMessage): Promise<ApiError> {
-  let text = '';
-  for await (const chunk of response) {
-    text += String(chunk);
-    if (text.length > maxErrorBytes) break;
-  }
-  const code = response.statusCode ?? 500;
-  try {
-    return ApiError.fromStatus(JSON.parse(text) as Partial<Status>, code);
-  } catch {
-    return ApiError.fromStatus(
-      {
-        message:
-          text.slice(0, 500) ||
-          `the server responded to the streaming request with HTTP ${code} and no error message`,
-      },
-      code,
-    );
-  }
 }

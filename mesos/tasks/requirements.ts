@@ -1,6 +1,6 @@
 /** Converts Mesos resources to container requests and limits. The memory limit defaults to the request. */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import { formatAmount, type ResourceAmounts, type ResourceList } from '../../api/meta/quantity.ts';
+import { formatAmounts } from '../../api/meta/quantity.ts';
 import { amountsOf } from '../../client/mesos/amounts.ts';
 import type { Resource, TaskInfo } from '../../client/mesos/messages.ts';
 import { LaunchError } from './launch.ts';
@@ -23,8 +23,8 @@ export function requirementsOf({ resources = [], limits = {} }: TaskInfo): Requi
     ...(memory === undefined ? {} : { memory }),
   };
   return {
-    requests: quantities(requests),
-    ...(Object.keys(most).length > 0 ? { limits: quantities(most) } : {}),
+    requests: formatAmounts(requests),
+    ...(Object.keys(most).length > 0 ? { limits: formatAmounts(most) } : {}),
   };
 }
 
@@ -50,10 +50,4 @@ function limitOf(
   return Number.isFinite(value)
     ? Object.values(amountsOf([{ name, type: 'SCALAR', scalar: { value: Number(value) } }]))[0]
     : undefined;
-}
-
-function quantities(amounts: ResourceAmounts): ResourceList {
-  return Object.fromEntries(
-    Object.entries(amounts).map(([name, amount]) => [name, formatAmount(name, amount)]),
-  );
 }

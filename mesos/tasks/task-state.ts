@@ -5,12 +5,12 @@
 import { constants } from 'node:os';
 import type { Task } from '../../api/kinds/resources.ts';
 import { disruptionCondition } from '../../api/kinds/tasks/task-phase.ts';
+import type { ContainerStatus } from '../../api/kinds/tasks/task-schema.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import type { Member, Origin } from './origin.ts';
 
 export type TaskStateInfo = Pick<TaskStatus, 'state' | 'reason' | 'message' | 'source' | 'healthy'>;
-type ContainerStatus = NonNullable<Task['status']['containerStatuses']>[number];
 export type Terminated = NonNullable<ContainerStatus['state']['terminated']>;
 
 /**

@@ -8,7 +8,7 @@
  */
 import { desiredTaskCount, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
-import { keyOf } from '../../api/meta/object-meta.ts';
+import { keyOf, splitKey } from '../../api/meta/object-meta.ts';
 import { counted } from '../../lib/plural.ts';
 import { soonestFreeNode } from '../backfill/deadline-holds.ts';
 import { findMoves } from '../backfill/move-search.ts';
@@ -100,9 +100,9 @@ function combinedEstimate(prospects: readonly NodeEstimate[]): StartEstimate {
   const tasksLeavingBy = (how: NodeEstimate['how']): readonly PlacedTask[] =>
     prospects.filter((one) => one.how === how).flatMap(({ leaving }) => leaving);
   const ending = tasksLeavingBy('end').map(({ job, key }) =>
-    job === undefined ? `task/${nameOf(key)}` : `job/${nameOf(job)}`,
+    job === undefined ? `task/${splitKey(key).name}` : `job/${splitKey(job).name}`,
   );
-  const moving = tasksLeavingBy('move').map(({ key }) => `task/${nameOf(key)}`);
+  const moving = tasksLeavingBy('move').map(({ key }) => `task/${splitKey(key).name}`);
   const events = [
     ...clauseOf(ending, { one: 'finishes', many: 'finish' }),
     ...clauseOf(moving, { one: 'has moved to another node', many: 'have moved to other nodes' }),
@@ -246,10 +246,6 @@ function overtakenForMs(
 ): number {
   const keptInMs = (Date.parse(created) || nowMs) + 2 * movesAfterMs - nowMs;
   return futureTaskDurationMs === undefined || keptInMs <= 0 ? 0 : keptInMs + futureTaskDurationMs;
-}
-
-function nameOf(key: string): string {
-  return key.slice(key.indexOf('/') + 1);
 }
 
 /**

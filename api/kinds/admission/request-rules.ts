@@ -4,7 +4,7 @@
  */
 
 import type { Static } from 'typebox';
-import { messageOf } from '../../../lib/errors.ts';
+import { firstLineOf } from '../../../lib/errors.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
 import { type CelCompileOptions, compileCel } from '../custom/cel-program.ts';
@@ -187,6 +187,6 @@ export function expressionCauses(expression: string, path: string, terms: CelCom
     compileCel(expression, terms);
     return [];
   } catch (error) {
-    return causeIf(path, `compilation failed: ${messageOf(error).split('\n', 1)[0]}`);
+    return causeIf(path, `compilation failed: ${firstLineOf(error)}`);
   }
 }

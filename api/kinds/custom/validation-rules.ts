@@ -7,7 +7,7 @@
  */
 
 import { Optional } from '@marcbachmann/cel-js';
-import { messageOf } from '../../../lib/errors.ts';
+import { firstLineOf } from '../../../lib/errors.ts';
 import { type Cause, maxCauses } from '../../meta/api-error.ts';
 import { CelBudget } from './cel-budget.ts';
 import {
@@ -57,7 +57,7 @@ function* problemsOf(
       act();
       return undefined;
     } catch (error) {
-      return `compilation failed: ${firstLine(error)}`;
+      return `compilation failed: ${firstLineOf(error)}`;
     }
   };
   if (typeof rule?.rule !== 'string' || rule.rule.trim() === '')
@@ -74,10 +74,6 @@ function* problemsOf(
     yield ['reason', `must be one of ${reasons.join(', ')}`];
   if (rule.fieldPath !== undefined && parseJsonPath(rule.fieldPath)?.plainNames === undefined)
     yield ['fieldPath', 'must be a JSON path of field names only, such as .spec.replicas'];
-}
-
-function firstLine(error: unknown): string {
-  return messageOf(error).split('\n', 1)[0] ?? '';
 }
 
 function compileRule(rule: ValidationRule, schema: CustomSchema): CelProgram {
@@ -215,7 +211,7 @@ function failureOf(rule: CompiledRule, input: RuleInput): string | undefined {
   } catch (error) {
     return budget.isExceeded
       ? `rule ${JSON.stringify(rule.rule)} would take too long on an object of this size`
-      : `rule ${JSON.stringify(rule.rule)} could not be evaluated: ${firstLine(error)}`;
+      : `rule ${JSON.stringify(rule.rule)} could not be evaluated: ${firstLineOf(error)}`;
   }
   return ruleMessage(rule, input) ?? rule.message ?? `failed rule: ${rule.rule}`;
 }

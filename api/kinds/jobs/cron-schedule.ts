@@ -67,7 +67,10 @@ export function lastTime(
 }
 
 /** Returns the schedule of a CronJob or CronWorkflow. */
-export function scheduleOf({ metadata, spec: { schedule, timeZone } }: ScheduledObject): Schedule {
+export function scheduleOf({
+  metadata,
+  spec: { schedule, timeZone },
+}: ScheduledObject): Schedule & { sinceMs: number } {
   const sinceMs = Date.parse(metadata.creationTimestamp ?? '') || 0;
   return { schedule, ...(timeZone === undefined ? {} : { timeZone }), sinceMs };
 }

@@ -10,6 +10,7 @@ import {
   absentMeans,
   atomic,
   labelSelectorShape,
+  mergedBy,
   objectShape,
   quantities,
   stringMap,
@@ -41,10 +42,6 @@ const closed = (description: string, properties: Record<string, Schema>): Schema
   description,
   properties,
 });
-const patchedByKey = (key: string): Schema => ({
-  'x-kubernetes-patch-strategy': 'merge',
-  'x-kubernetes-patch-merge-key': key,
-});
 const listOf = (items: Schema, mapKey?: string): Schema => ({
   type: 'array',
   items,
@@ -52,7 +49,7 @@ const listOf = (items: Schema, mapKey?: string): Schema => ({
   description: items.description ?? '',
   ...(mapKey === undefined
     ? { 'x-kubernetes-list-type': 'atomic' }
-    : { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': [mapKey], ...patchedByKey(mapKey) }),
+    : { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': [mapKey], ...mergedBy(mapKey) }),
 });
 const named = (description: string, properties: Record<string, Schema> = {}): Schema => ({
   ...closed(description, { name: text('The name.'), ...properties }),
@@ -361,7 +358,7 @@ function mergeSchemas(known: Schema | TSchema, more: Schema): Schema {
  */
 function patchedBy(schema: Schema): Schema {
   const [key] = (schema['x-kubernetes-list-map-keys'] ?? []) as string[];
-  return key === undefined ? {} : patchedByKey(key);
+  return key === undefined ? {} : mergedBy(key);
 }
 
 function allProperties(known: Record<string, Schema>, more: Record<string, Schema>): Record<string, Schema> {

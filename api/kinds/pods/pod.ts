@@ -5,7 +5,7 @@
 
 import { copyJson, sameJson } from '../../../lib/json.ts';
 import { JsonMemo } from '../../../lib/memo.ts';
-import { type Cause, causeIf } from '../../meta/api-error.ts';
+import { type Cause, causeIf, causeText } from '../../meta/api-error.ts';
 import { forbidden } from '../causes.ts';
 import { defineKind, type KindDefinition } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -139,10 +139,10 @@ function validatePod(pod: Pod, old?: Pod): Cause[] {
     return [...annotated, ...newSpecCauses.get(spec, () => newPodCauses(spec))];
   // A stored Pod may break a rule that is newer than the Pod. Without `old`, the request is for a subresource.
   const known = new Set(
-    old && [...annotationCauses(old, 'metadata'), ...specCauses(old.spec as PodSpec)].map(textOf),
+    old && [...annotationCauses(old, 'metadata'), ...specCauses(old.spec as PodSpec)].map(causeText),
   );
   const isAdded = (cause: Cause): boolean =>
-    old ? !known.has(textOf(cause)) : cause.field.startsWith('spec.ephemeralContainers');
+    old ? !known.has(causeText(cause)) : cause.field.startsWith('spec.ephemeralContainers');
   const causes = [
     ...[...annotated, ...specCauses(spec)].filter(isAdded),
     ...(old ? specChangeCauses(spec, old.spec as PodSpec) : []),
@@ -152,8 +152,6 @@ function validatePod(pod: Pod, old?: Pod): Cause[] {
   const taskSpec = asNetworkedSpec(spec);
   return [...validateEphemeral(taskSpec), ...runCauses(withoutHostAccess(taskSpec))];
 }
-
-const textOf = ({ field, message }: Cause): string => `${field} ${message}`;
 
 function specCauses(spec: PodSpec): Cause[] {
   return [

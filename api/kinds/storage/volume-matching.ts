@@ -26,7 +26,7 @@ export function matchingVolumes(
     .sort(
       (left, right) =>
         left.spec.accessModes.length - right.spec.accessModes.length ||
-        bytesOf(left.spec.capacity) - bytesOf(right.spec.capacity) ||
+        storageAmount(left.spec.capacity) - storageAmount(right.spec.capacity) ||
         (left.metadata.name < right.metadata.name ? -1 : 1),
     );
 }
@@ -37,11 +37,11 @@ function satisfies({ metadata, spec }: PersistentVolume, { spec: wanted }: Persi
     (spec.volumeAttributesClassName ?? '') === (wanted.volumeAttributesClassName ?? '') &&
     spec.volumeMode === wanted.volumeMode &&
     wanted.accessModes.every((mode) => spec.accessModes.includes(mode)) &&
-    bytesOf(spec.capacity) >= bytesOf(wanted.resources.requests) &&
+    storageAmount(spec.capacity) >= storageAmount(wanted.resources.requests) &&
     matchesLabels(requirementsOf(wanted.selector ?? {}), metadata.labels)
   );
 }
 
-function bytesOf(list: Record<string, string>): number {
+export function storageAmount(list: Record<string, string>): number {
   return resourceAmounts(list)['storage'] ?? 0;
 }

@@ -1,6 +1,6 @@
 /** The defaults and validation of the kinds of dynamic resource allocation. */
 
-import { messageOf } from '../../../lib/errors.ts';
+import { firstLineOf } from '../../../lib/errors.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 import { compileCel } from '../custom/cel-program.ts';
 import { anyValue, type Rule, rules } from '../field-rules.ts';
@@ -73,7 +73,7 @@ function expressionProblem(expression: string): string | undefined {
     compileCel(expression, { variables: { device: 'dyn' }, result: 'bool' });
     return undefined;
   } catch (error) {
-    return `compilation failed: ${messageOf(error).split('\n', 1)[0]}`;
+    return `compilation failed: ${firstLineOf(error)}`;
   }
 }
 

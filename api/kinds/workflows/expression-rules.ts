@@ -2,12 +2,13 @@
  * Checks the expressions of a workflow definition before it is stored: their syntax, their references to
  * parameters, steps and outputs, and their types.
  */
+
+import { firstLineOf } from '../../../lib/errors.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import type { Checks } from './checks.ts';
 import type { NamedDefinition, WorkflowDefinition, WorkflowStep } from './definition.ts';
 import {
   compileExpression,
-  expressionErrorText,
   isAssignable,
   type Reference,
   resultType,
@@ -77,7 +78,7 @@ function problemOf({ source, result, perItem = false }: StepExpression, scope: S
     if (result === undefined || isAssignable(type, result)) return undefined;
     return `must evaluate to a value of type ${result}, not ${type}`;
   } catch (error) {
-    const text = expressionErrorText(error);
+    const text = firstLineOf(error);
     return `${text}${adviceFor(source, text, scope)}`;
   }
 }

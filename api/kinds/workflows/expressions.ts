@@ -1,8 +1,3 @@
-/**
- * The CEL expressions of a workflow: what they refer to, and their types. The API server checks them
- * (expression-rules.ts), and the workflow controller evaluates them. Pure functions.
- */
-import { messageOf } from '../../../lib/errors.ts';
 import { Memo } from '../../../lib/memo.ts';
 import { type CelNode, isCelNode } from '../custom/cel-extension.ts';
 import { type CelProgram, compileCel, syntaxTreeOf } from '../custom/cel-program.ts';
@@ -115,9 +110,4 @@ export function resultType(
 export function isAssignable(celType: string, wanted: ValueType): boolean {
   const [base] = celType.split('<');
   return base === 'dyn' || base === celTypes[wanted] || (base === 'int' && wanted === 'number');
-}
-
-/** Returns the first line of a CEL error. The other lines only point into the expression. */
-export function expressionErrorText(error: unknown): string {
-  return messageOf(error).split('\n', 1)[0]!;
 }

@@ -21,7 +21,7 @@ const dayMs = 86_400_000;
 /** How far Gantry backdates the certificates that it issues, to tolerate machines whose clocks are behind. */
 export const backdateMs = 5 * 60_000;
 
-const pemCertificate = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+export const pemCertificate = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** Splits a PEM bundle into its individual certificates. */
 export function certificatesIn(pem: string): string[] {

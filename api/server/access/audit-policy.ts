@@ -3,7 +3,7 @@
  * and in how much detail. The first rule that matches a request decides.
  */
 import { Type } from 'typebox';
-import { messageOf } from '../../../lib/errors.ts';
+import { firstLineOf } from '../../../lib/errors.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
 import { closedObject, flag, oneOf, optional, text } from '../../kinds/shapes.ts';
@@ -189,7 +189,7 @@ export async function parseAuditPolicy(content: string, file: string): Promise<A
   try {
     value = yaml.parse(content);
   } catch (error) {
-    throw new ApiError('BadRequest', `${file} is not valid YAML: ${messageOf(error).split('\n')[0]}`);
+    throw new ApiError('BadRequest', `${file} is not valid YAML: ${firstLineOf(error)}`);
   }
   if (!isJsonObject(value))
     throw new ApiError('BadRequest', `${file} must contain a Policy object (apiVersion audit.k8s.io/v1)`);

@@ -16,7 +16,7 @@ import {
 } from '../../kinds/scheduling/reclaimed-resources.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import { type ClaimingSpec, type PodTemplate, taskSpecOf } from '../../kinds/workloads/pod-template.ts';
-import type { Cause } from '../../meta/api-error.ts';
+import { type Cause, causeText } from '../../meta/api-error.ts';
 import { valueAt } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
@@ -88,8 +88,4 @@ function namespaceObstacles(call: Call, task: AnyObject, path: string): string[]
     return problem ? [`failed quota: ${quota.metadata.name}: ${problem}`] : [];
   });
   return [...causes.map(causeText), ...problems, ...missing];
-}
-
-function causeText({ field, message }: Cause): string {
-  return `${field}: ${message}`;
 }

@@ -13,7 +13,7 @@ import { unpublishLeaderPort } from '../../kinds/tasks/membership.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import { validateOverhead } from '../../kinds/tasks/task-spec.ts';
 import { type RuntimeClass, runtimeClassCauses, tolerationsOf } from '../../kinds/workloads/runtime-class.ts';
-import { ApiError, type Cause } from '../../meta/api-error.ts';
+import { ApiError, type Cause, causeText } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
 import { resourceAmounts } from '../../meta/quantity.ts';
 import type { Call } from '../call.ts';
@@ -144,5 +144,3 @@ function forbiddenError(
   const message = `${kind.plural} ${JSON.stringify(name)} is forbidden: ${causes.map(causeText).join('; ')}`;
   return new ApiError('Forbidden', message, { group: kind.group, kind: kind.plural, name, causes });
 }
-
-const causeText = ({ field, message }: Cause): string => `${field}: ${message}`;

@@ -8,6 +8,7 @@ import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { workflowActions } from '../../kinds/workflows/workflow-state.ts';
 import { reviewKinds } from '../access/reviews.ts';
+import type { GroupVersionKind } from '../admission/reviews/subject.ts';
 import { kindId } from '../objects/keys.ts';
 import { scaleKind } from '../objects/scale-object.ts';
 
@@ -15,12 +16,6 @@ const objectVerbs = ['create', 'delete', 'deletecollection', 'get', 'list', 'pat
 const partVerbs = ['get', 'patch', 'update'];
 const streamVerbs = ['create', 'get'];
 const proxyVerbs = ['create', 'delete', 'get', 'patch', 'update'];
-
-interface GroupVersionKind {
-  group: string;
-  version: string;
-  kind: string;
-}
 
 interface DiscoveredSubresource {
   name: string;

@@ -12,6 +12,7 @@ import { names, storedReference } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { accountedResources } from '../../kinds/tasks/task-accounting.ts';
 import { isTerminal, leavingCondition } from '../../kinds/tasks/task-phase.ts';
+import type { ContainerStatus } from '../../kinds/tasks/task-schema.ts';
 import { terminationCauseOf } from '../../kinds/tasks/termination-cause.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
@@ -143,8 +144,6 @@ function removalReason({ status }: Task): string[] {
   const { message } = conditionOf(status.conditions, leavingCondition) ?? {};
   return message ? [message] : [];
 }
-
-type ContainerStatus = NonNullable<Task['status']['containerStatuses']>[number];
 
 /** Returns whether the container has ever started. A container that never started has no logs. */
 function hasRun({ state, lastState, restartCount }: ContainerStatus): boolean {

@@ -5,13 +5,13 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import type { Secret } from '../../../api/kinds/resources.ts';
+import { pemCertificate } from '../../../api/meta/certificates/certificate.ts';
 
 export type ReadCertificate = { pem: string; certificate: X509Certificate } | { problem: string };
 
 const known = new WeakMap<Secret, ReadCertificate>();
 /** OpenSSL clients accept a chain of at most 100 KiB, which is 136 KiB as PEM. */
 const maxKibibytes = 160;
-const block = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /**
  * Returns the Secret's certificate. The result is memoized, because parsing is slow. That is safe because
@@ -31,7 +31,7 @@ function readCertificate({ data = {} }: Secret): ReadCertificate {
   if (chain.length + key.length > maxKibibytes * 1024)
     return { problem: `has a certificate chain and key of more than ${maxKibibytes} KiB` };
   try {
-    const certificates = (chain.match(block) ?? []).map((text) => new X509Certificate(text));
+    const certificates = (chain.match(pemCertificate) ?? []).map((text) => new X509Certificate(text));
     const [certificate] = certificates;
     if (!certificate) return { problem: 'has no certificate in tls.crt' };
     const privateKey = createPrivateKey(key);

@@ -1,6 +1,5 @@
 /** What the renderers get and return. Each turns one kind of source in a checkout into manifests. */
 
-import type { Manifest } from '../../apply/manifest.ts';
 import type { BuildTools } from '../../build/build-tools.ts';
 import type { AppAccess } from '../app-access.ts';
 import type { DecryptedFiles } from './encrypted-files.ts';
@@ -20,5 +19,3 @@ export interface RenderRequest extends ToolContext {
   /** Receives the output of builds. */
   onLog(line: string): void;
 }
-
-export type Renderer = (request: RenderRequest) => Promise<Manifest[]>;

@@ -10,8 +10,8 @@ import type { TemplateParameter } from '../../../api/kinds/applications/template
 import { CelBudget } from '../../../api/kinds/custom/cel-budget.ts';
 import { type CelProgram, compileCel } from '../../../api/kinds/custom/cel-program.ts';
 import { jsonText, plainValue, toCel } from '../../../api/kinds/workflows/expression-values.ts';
-import { expressionErrorText } from '../../../api/kinds/workflows/expressions.ts';
 import { valueText } from '../../../api/kinds/workflows/values.ts';
+import { firstLineOf } from '../../../lib/errors.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 import type { Manifest } from '../../apply/manifest.ts';
 import { errorAt } from '../../apply/source-text.ts';
@@ -55,7 +55,7 @@ function atField<T>({ place }: Part, field: string, work: () => T): T {
   try {
     return work();
   } catch (error) {
-    throw errorAt(place(field), expressionErrorText(error));
+    throw errorAt(place(field), firstLineOf(error));
   }
 }
 

@@ -17,6 +17,7 @@ import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-affinity.ts
 import { foreignClaimProblem } from '../../../api/kinds/tasks/task-claims.ts';
 import { referenceOf } from '../../../api/kinds/tasks/volume-references.ts';
 import { matchesLabels } from '../../../api/meta/label-selector.ts';
+import { splitKey } from '../../../api/meta/object-meta.ts';
 import { feasible, type Plugin, type Rejection } from '../plugin.ts';
 import type { ClaimState } from '../snapshot/claim-table.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
@@ -66,13 +67,13 @@ export const volumeBinding = {
 
   relax: (_task, snapshot, { claims = [], ephemeralClaims = [] }) =>
     claims
-      .filter((key) => !ephemeralClaims.includes(nameOf(key)))
+      .filter((key) => !ephemeralClaims.includes(splitKey(key).name))
       .map((key) => ({
         kind: 'claim',
         text: `if it did not use ${described(key, snapshot)}`,
         change: ({ volumes = [] }) => ({
           volumes: volumes.filter(
-            (volume) => referenceOf(volume, 'PersistentVolumeClaim')?.name !== nameOf(key),
+            (volume) => referenceOf(volume, 'PersistentVolumeClaim')?.name !== splitKey(key).name,
           ),
         }),
       })),
@@ -90,7 +91,7 @@ function stateOf(task: SchedulingTask, snapshot: Snapshot): FilterState | undefi
   const { claims = [], volumeTypes: inlineTypes = [], ephemeralClaims = [], requests } = task;
   if (claims.length + inlineTypes.length === 0) return undefined;
   const states = claims.map((key) => {
-    const state = { claim: nameOf(key), ...snapshot.claim(key) };
+    const state = { claim: splitKey(key).name, ...snapshot.claim(key) };
     const isForeign = ephemeralClaims.includes(state.claim) && state.owner !== task.uid;
     return isForeign ? { problem: foreignClaimProblem, ...state } : state;
   });
@@ -192,9 +193,5 @@ function unmatchedClaim(claims: FilterState['claims'], node: MountingNode): stri
 
 function described(key: string, snapshot: Snapshot): string {
   const { node } = snapshot.claim(key);
-  return `PersistentVolumeClaim "${nameOf(key)}"${node === undefined ? '' : `, whose volume is on ${node}`}`;
-}
-
-function nameOf(key: string): string {
-  return key.slice(key.indexOf('/') + 1);
+  return `PersistentVolumeClaim "${splitKey(key).name}"${node === undefined ? '' : `, whose volume is on ${node}`}`;
 }

@@ -25,7 +25,7 @@ import {
   type VolumeReach,
   volumeTypeOf,
 } from '../../../api/kinds/storage/volume-access.ts';
-import { isAvailable, matchingVolumes } from '../../../api/kinds/storage/volume-matching.ts';
+import { isAvailable, matchingVolumes, storageAmount } from '../../../api/kinds/storage/volume-matching.ts';
 import {
   isBuiltInProvisioner,
   isExternalProvisioner,
@@ -40,7 +40,6 @@ import { csiVolumeType } from '../../../api/kinds/tasks/volume-types/csi.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import type { Requirement } from '../../../api/meta/label-selector.ts';
 import { controllerOf, keyOf } from '../../../api/meta/object-meta.ts';
-import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import { StorageCapacity } from './storage-capacity.ts';
 
 /**
@@ -187,7 +186,7 @@ export class ClaimTable {
       return { problem: 'is unbound: no PersistentVolume matches it, and no StorageClass provisions one' };
     if (spec.accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
       return { problem: 'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support' };
-    return { bytes: bytesOf(spec.resources.requests) };
+    return { bytes: storageAmount(spec.resources.requests) };
   }
 
   #candidatesFor(claim: PersistentVolumeClaim): ClaimState {
@@ -329,7 +328,7 @@ export class ClaimTable {
 
   #chargeFor(volume: PersistentVolume, sign: 1 | -1): void {
     const node = nodeOfVolume(volume);
-    const bytes = bytesOf(volume.spec.capacity);
+    const bytes = storageAmount(volume.spec.capacity);
     if (node !== undefined && bytes > 0 && isProvisioned(volume)) this.#charge(node, sign * bytes);
   }
 }
@@ -375,10 +374,6 @@ function externalState(
   if (volumeBindingMode === 'Immediate')
     return { problem: `is waiting for the ${kind} ${provisioner} to create its volume` };
   const topologies = topologyTermsOf(storageClass);
-  const nodesWithRoom = capacity.nodesWithRoom(storageClass, bytesOf(spec.resources.requests));
+  const nodesWithRoom = capacity.nodesWithRoom(storageClass, storageAmount(spec.resources.requests));
   return { ...(topologies ? { topologies } : {}), ...(nodesWithRoom ? { nodesWithRoom } : {}) };
-}
-
-function bytesOf(list: Record<string, string>): number {
-  return resourceAmounts(list)['storage'] ?? 0;
 }

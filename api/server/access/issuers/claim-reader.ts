@@ -4,6 +4,8 @@
  * Invariant: a token can never yield a built-in identity. User names that start with `system:` are rejected,
  * and groups with that prefix are dropped.
  */
+
+import { firstLineOf } from '../../../../lib/errors.ts';
 import { type CelProgram, compileCel } from '../../../kinds/custom/cel-program.ts';
 import { celValue } from '../../../kinds/custom/cel-values.ts';
 import { ApiError, type Cause } from '../../../meta/api-error.ts';
@@ -45,7 +47,7 @@ export function claimReader(
     try {
       return compileCel(expression, { variables: { [variable]: 'dyn' } });
     } catch (error) {
-      causes.push({ field, message: (error as Error).message.split('\n')[0] ?? '' });
+      causes.push({ field, message: firstLineOf(error) });
       return undefined;
     }
   };
@@ -137,7 +139,7 @@ function resultOf(what: string, read: () => unknown): unknown {
   try {
     return read();
   } catch (error) {
-    throw tokenRejected(`${what}: ${(error as Error).message.split('\n')[0]}`);
+    throw tokenRejected(`${what}: ${firstLineOf(error)}`);
   }
 }
 

@@ -4,6 +4,7 @@
  * issuer.
  */
 import { Type } from 'typebox';
+import { firstLineOf } from '../../../../lib/errors.ts';
 import { isHttpsUrl } from '../../../../lib/https-url.ts';
 import { type LoginSettings, loginProblems } from '../../../../lib/login-settings.ts';
 import { closedObject, list, oneOf, optional, stringMap, text } from '../../../kinds/shapes.ts';
@@ -155,7 +156,7 @@ export async function readIssuers(content: string, file: string): Promise<Issuer
   try {
     value = yaml.parse(content);
   } catch (error) {
-    throw new ApiError('BadRequest', `${file} is not valid YAML: ${(error as Error).message.split('\n')[0]}`);
+    throw new ApiError('BadRequest', `${file} is not valid YAML: ${firstLineOf(error)}`);
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw new ApiError('BadRequest', `${file} must contain an AuthenticationConfiguration`);

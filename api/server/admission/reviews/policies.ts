@@ -2,7 +2,7 @@
  * Evaluates ValidatingAdmissionPolicies, once for each binding and each of the binding's parameter objects.
  */
 
-import { messageOf } from '../../../../lib/errors.ts';
+import { firstLineOf } from '../../../../lib/errors.ts';
 import type { MatchResources } from '../../../kinds/admission/match-resources.ts';
 import { operations } from '../../../kinds/admission/request-rules.ts';
 import {
@@ -211,7 +211,7 @@ function brokenRules(policy: Policy, { call }: Subject, evaluation: Evaluation):
     try {
       return { value: evaluation.run(program) };
     } catch (error) {
-      return { error: `expression '${expression}' resulted in error: ${messageOf(error).split('\n', 1)[0]}` };
+      return { error: `expression '${expression}' resulted in error: ${firstLineOf(error)}` };
     }
   };
   evaluation.define(policy.variables);

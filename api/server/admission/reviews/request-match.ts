@@ -3,7 +3,7 @@
  * match conditions.
  */
 
-import { messageOf } from '../../../../lib/errors.ts';
+import { firstLineOf } from '../../../../lib/errors.ts';
 import type { MatchCondition, RequestRule } from '../../../kinds/admission/request-rules.ts';
 import { type CelCompileOptions, type CelProgram, compileCel } from '../../../kinds/custom/cel-program.ts';
 import { names } from '../../../kinds/names.ts';
@@ -152,9 +152,7 @@ export function conditionsHold(conditions: readonly Condition[], variables: CelV
     try {
       if (evaluation.run(program) !== true) return false;
     } catch (error) {
-      problems.push(
-        `error evaluating match condition ${JSON.stringify(name)}: ${messageOf(error).split('\n', 1)[0]}`,
-      );
+      problems.push(`error evaluating match condition ${JSON.stringify(name)}: ${firstLineOf(error)}`);
     }
   }
   if (problems.length > 0) throw new Error(problems.join('; '));

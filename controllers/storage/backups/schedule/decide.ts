@@ -5,7 +5,7 @@
  */
 import { shortHash } from '../../../../api/kinds/alerts/receiver.ts';
 import { hasEnded, scheduleLabel } from '../../../../api/kinds/backups/backup-names.ts';
-import { lastTime, nextTime } from '../../../../api/kinds/jobs/cron-schedule.ts';
+import { lastTime, nextTime, scheduleOf } from '../../../../api/kinds/jobs/cron-schedule.ts';
 import type { VolumeBackup, VolumeBackupSchedule } from '../../../../api/kinds/resources.ts';
 import { type NewCondition, withCondition } from '../../../../api/meta/conditions.ts';
 import { compactTimestamp, timestamp } from '../../../../api/meta/object-meta.ts';
@@ -13,7 +13,7 @@ import type { Draft } from '../../../../client/client.ts';
 import type { ActiveAlert } from '../../../monitoring/alerts/alert-state.ts';
 import { evaluateScheduleHealth } from './health.ts';
 import { expiredBackups } from './retention.ts';
-import { type ScheduledClaim, timesOf } from './scheduled-claims.ts';
+import type { ScheduledClaim } from './scheduled-claims.ts';
 
 export interface ScheduleDecision {
   create: Draft<VolumeBackup>[];
@@ -29,7 +29,7 @@ export function decideSchedule(
   nowMs: number,
 ): ScheduleDecision {
   const { spec, status } = schedule;
-  const times = timesOf(schedule);
+  const times = scheduleOf(schedule);
   const afterMs = Date.parse(status.lastScheduleTime ?? '') || times.sinceMs;
   const dueMs = spec.suspend ? undefined : lastTime(times, { afterMs, untilMs: nowMs });
   const idle = claims.filter(({ backups }) => backups.every(hasEnded));

@@ -1,13 +1,13 @@
 /** Evaluates the health of a VolumeBackupSchedule from its claims and their backups. Pure functions. */
 import { backupTimeMs, hasEnded, isRestorable } from '../../../../api/kinds/backups/backup-names.ts';
 import { unconfirmedReason } from '../../../../api/kinds/backups/unconfirmed-backup.ts';
-import { nextTime } from '../../../../api/kinds/jobs/cron-schedule.ts';
+import { nextTime, scheduleOf } from '../../../../api/kinds/jobs/cron-schedule.ts';
 import type { VolumeBackupSchedule } from '../../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
 import { NextDeadline } from '../../../../lib/next-deadline.ts';
 import type { ActiveAlert, AlertState } from '../../../monitoring/alerts/alert-state.ts';
-import { type ScheduledClaim, timesOf } from './scheduled-claims.ts';
+import type { ScheduledClaim } from './scheduled-claims.ts';
 
 export interface ScheduleHealthInput {
   claims: readonly ScheduledClaim[];
@@ -22,7 +22,7 @@ export function evaluateScheduleHealth(
 ): AlertState {
   const { claims, lateAfterSeconds, nowMs } = input;
   const next = new NextDeadline(nowMs);
-  const times = timesOf(schedule);
+  const times = scheduleOf(schedule);
   const overdue = (afterMs: number, describe: (due: string) => string): ActiveAlert[] => {
     const dueMs = nextTime(times, Math.max(afterMs, times.sinceMs));
     if (dueMs === undefined || schedule.spec.suspend) return [];

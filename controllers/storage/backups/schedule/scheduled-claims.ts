@@ -1,7 +1,6 @@
 /** Finds the claims of a VolumeBackupSchedule, with the backups that the schedule has made of each. */
 import { newestFirst, scheduleLabel, selectsClaim } from '../../../../api/kinds/backups/backup-names.ts';
 import { isOfClaim } from '../../../../api/kinds/backups/claim-history.ts';
-import type { Schedule } from '../../../../api/kinds/jobs/cron-schedule.ts';
 import {
   PersistentVolumeClaim,
   VolumeBackup,
@@ -45,12 +44,4 @@ export function scheduledClaims(schedule: VolumeBackupSchedule, { cache }: Cache
       const own = named.filter((one) => isOfClaim(one, claim));
       return { claim, backups: own, formerCount: named.length - own.length };
     });
-}
-
-export function timesOf({
-  metadata,
-  spec: { schedule, timeZone },
-}: VolumeBackupSchedule): Schedule & { sinceMs: number } {
-  const sinceMs = Date.parse(metadata.creationTimestamp ?? '') || 0;
-  return { schedule, ...(timeZone === undefined ? {} : { timeZone }), sinceMs };
 }

@@ -8,8 +8,9 @@ import type { CelProgram } from '../../../../api/kinds/custom/cel-program.ts';
 import { outputValue } from '../../../../api/kinds/tasks/output-values.ts';
 import type { Output } from '../../../../api/kinds/tasks/task-outputs.ts';
 import { jsonText, plainValue, toCel } from '../../../../api/kinds/workflows/expression-values.ts';
-import { compileExpression, expressionErrorText } from '../../../../api/kinds/workflows/expressions.ts';
+import { compileExpression } from '../../../../api/kinds/workflows/expressions.ts';
 import type { Values, ValueType } from '../../../../api/kinds/workflows/values.ts';
+import { firstLineOf } from '../../../../lib/errors.ts';
 
 /** An expression, and the name of its field for error messages. */
 export interface FieldExpression {
@@ -64,9 +65,7 @@ export function evaluateRequest(
     return { rows: evaluation.rows(), cost: budget.spent };
   } catch (error) {
     const isTooCostly = budget.isExceeded;
-    const text = isTooCostly
-      ? costProblem('too much computation')
-      : expressionErrorText(error).slice(0, 1000);
+    const text = isTooCostly ? costProblem('too much computation') : firstLineOf(error).slice(0, 1000);
     return {
       problem: `${evaluation.place}: ${text}`,
       isTooCostly,
