@@ -38,7 +38,7 @@ type ValueAt<T, Key> = Key extends `${infer Name}!`
     ? ItemOf<T[Name & keyof T]>
     : T[Key & keyof T];
 
-type ItemOf<T> = T extends readonly (infer Item)[] ? Item : T[keyof T];
+type ItemOf<T> = T extends readonly (infer Item)[] ? Item : T extends object ? T[keyof T] : never;
 
 type Validate = (value: unknown, field: string, found: Cause[]) => void;
 

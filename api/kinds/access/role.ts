@@ -56,7 +56,9 @@ export const roleKind = defineKind<Role>({
   },
 });
 
-const aggregationCauses = rules<ClusterRole['aggregationRule']>({ 'clusterRoleSelectors[]!': labelSelector });
+const aggregationCauses = rules<NonNullable<ClusterRole['aggregationRule']>>({
+  'clusterRoleSelectors[]!': labelSelector,
+});
 
 export const clusterRoleKind = defineKind<ClusterRole>({
   ...names.ClusterRole,

@@ -135,7 +135,10 @@ const referenceCauses = rules<TargetReference>([
 ]);
 
 /** Requires one of the values that a source can be compared with. Unless `isExclusive`, it may have them all. */
-function targetRules(fields: (keyof MetricTarget)[], { isExclusive = false } = {}): Rule<MetricTarget> {
+function targetRules(
+  fields: (keyof MetricTarget)[],
+  { isExclusive = false } = {},
+): Rule<MessageFields<'MetricTarget'>> {
   return [
     { value: positive, averageValue: positive, averageUtilization: atLeast(1) },
     (target: MetricTarget) => {

@@ -94,7 +94,7 @@ function requirementProblems({ scopeName, operator, values = [] }: QuotaScope) {
   };
 }
 
-const specCauses = rules<ResourceQuota['spec']>([
+const specCauses = rules<NonNullable<ResourceQuota['spec']>>([
   {
     hard: [keys(quotaResourceName), resourceAmountRules],
     'scopes[]': among(...scopeNames),

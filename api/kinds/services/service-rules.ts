@@ -123,7 +123,7 @@ function addressCauses({ clusterIP, clusterIPs }: Spec, old?: Service): Cause[] 
   ];
 }
 
-const ingressCauses = rules<Service['status']['loadBalancer']>({
+const ingressCauses = rules<NonNullable<Service['status']['loadBalancer']>>({
   'ingress[]': [
     { ip: ipAddress, hostname: hostName, ipMode: among('VIP', 'Proxy') },
     ({ ip, ipMode }: { ip?: string; ipMode?: string }) => ({

@@ -1,5 +1,6 @@
 /** Finds why a task does not work: its node, its volumes, or one of its containers. Pure functions. */
 
+import { imagePinsOf } from '../../../api/kinds/images/image-pins.ts';
 import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { Job, Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
@@ -63,6 +64,12 @@ export function examineTask(task: Task, graph: ObjectGraph): Finding {
     ? blockingClaim(task, graph)
     : undefined;
   return { cause, next, program: programFailures.includes(health.reason) ? task : undefined };
+}
+
+/** Returns whether the namespace stores images of this name, but not this version. */
+function isUnbuilt({ metadata }: Task, image: string): boolean {
+  const pin = imagePinsOf(metadata).get(image);
+  return pin !== undefined && pin.digest === undefined;
 }
 
 function lacksCpu({ spec }: FailingContainer, message: string): boolean {
@@ -147,7 +154,7 @@ function adviceFor(container: FailingContainer, reason: string, graph: ObjectGra
     case 'ErrImagePull':
     case 'ErrImageNeverPull':
     case 'ImagePullBackOff':
-      if (spec.image && status.state.waiting?.message?.includes('is not stored in the namespace'))
+      if (spec.image && isUnbuilt(container.task, spec.image))
         return {
           inspect: new Remedies(container.task, graph).inNamespace(
             'Build the image, in its source folder',

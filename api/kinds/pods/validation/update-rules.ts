@@ -69,8 +69,10 @@ function tolerationCauses({ tolerations = [] }: PodSpec, old: PodSpec): Cause[] 
 }
 
 const id = between(0, 2 ** 31 - 1);
-const containerStatus: Rule<{ user: { linux: { uid: number; gid: number; supplementalGroups: number[] } } }> =
-  { user: { linux: { uid: id, gid: id, 'supplementalGroups[]': id } } };
+const containerStatus: Rule<{
+  name: string;
+  user: { linux: { uid: number; gid: number; supplementalGroups: number[] } };
+}> = { user: { linux: { uid: id, gid: id, 'supplementalGroups[]': id } } };
 
 const statusCauses = rules<Pod['status'] & { resourceClaimStatuses: { resourceClaimName: string }[] }>({
   'containerStatuses[]': containerStatus,
