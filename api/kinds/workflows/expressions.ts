@@ -1,3 +1,8 @@
+/**
+ * The CEL expressions of a workflow: what they refer to, and their types. The API server checks them
+ * (expression-rules.ts), and the workflow controller evaluates them. Pure functions.
+ */
+
 import { Memo } from '../../../lib/memo.ts';
 import { type CelNode, isCelNode } from '../custom/cel-extension.ts';
 import { type CelProgram, compileCel, syntaxTreeOf } from '../custom/cel-program.ts';

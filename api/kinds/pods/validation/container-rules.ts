@@ -1,3 +1,5 @@
+/** Kubernetes' rules for the containers of a pod spec. */
+
 import { configKeyError, environmentNameError } from '../../../meta/names.ts';
 import { anyValue, type Messages, type Rule, rules } from '../../field-rules.ts';
 import { validateMountModes } from '../../tasks/host-access.ts';

@@ -74,7 +74,9 @@ const containerStatus: Rule<{
   user: { linux: { uid: number; gid: number; supplementalGroups: number[] } };
 }> = { user: { linux: { uid: id, gid: id, 'supplementalGroups[]': id } } };
 
-const statusCauses = rules<Pod['status'] & { resourceClaimStatuses: { resourceClaimName: string }[] }>({
+const statusCauses = rules<
+  Pod['status'] & { podIPs: { ip: string }[]; resourceClaimStatuses: { resourceClaimName: string }[] }
+>({
   'containerStatuses[]': containerStatus,
   'initContainerStatuses[]': containerStatus,
   'ephemeralContainerStatuses[]': containerStatus,
