@@ -8,7 +8,8 @@ import { releaseTree } from '../../test/e2e/built-command.ts';
  * applies to the peers, and to the kit of an earlier commit in a comparison.
  */
 export function useReleaseEngines(): void {
-  const tree = releaseTree();
+  // Some tests use this kit too, and share their process with other files.
+  const tree = process.env['VITEST'] ? undefined : releaseTree();
   if (!tree || process.execPath.startsWith(tree)) return;
   process.execPath = join(tree, 'dist/engines/bin/node');
   process.env['PATH'] = withEngines(join(tree, 'dist/engines'), process.env['PATH']);

@@ -19,13 +19,14 @@ import { isAlive, signal } from '../../../cluster/host/process-identity.ts';
 import { clusterHome } from '../../../cluster/local/cluster-home.ts';
 import { componentsOf } from '../../../cluster/local/components.ts';
 import { eventually } from '../../kit/eventually.ts';
+import { checkoutCommand } from '../built-command.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { nodeTraces } from '../node-traces.ts';
 import { type CrashPoint, crashPoints, nameOf, phases } from './crash-points.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 const bundle = join(root, `dist-crash-${process.pid}.tmp`);
-const cluster = new LocalCluster('crash');
+const cluster = new LocalCluster('crash', { command: checkoutCommand });
 const freeNodes = ['n1', 'n2', 'n3'];
 const waiting: ((node: string) => void)[] = [];
 /** The agent processes that this test started, by node. */
