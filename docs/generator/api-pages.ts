@@ -40,7 +40,7 @@ function indexPage(own: readonly AnyKind[], resources: readonly DiscoveredResour
       cluster, including custom resources, and \`gantry explain TYPE\` describes the fields of a kind.`),
     '## Gantry kinds',
     paragraph(`These kinds have \`apiVersion: ${apiVersion}\`. Their \`metadata\` is the standard Kubernetes
-      object metadata.`),
+      object metadata. A required field of an optional object is required only if the object is set.`),
     table(
       ['Kind', 'Short names', 'Scope', 'Description'],
       own.map((kind) => [
@@ -92,8 +92,7 @@ function kindPage(kind: AnyKind, resources: readonly DiscoveredResource[], table
         ],
       ],
     ),
-    paragraph(`\`gantry explain ${kind.singular}.spec\` shows the same text in a terminal. A required field of
-      an optional object is required only if the object is set. See also the [list of all kinds](README.md).`),
+    'See also [all kinds](README.md).',
     ...tables.blocksOf(kind),
   ]);
 }

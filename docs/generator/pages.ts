@@ -5,6 +5,7 @@ import { apiPages } from './api-pages.ts';
 import { cliPage } from './cli-page.ts';
 import { componentsPage } from './components-page.ts';
 import { keysPage } from './keys-page.ts';
+import { withCurrentLimits } from './limits-page.ts';
 import { generatedMarker } from './markdown.ts';
 import { metricsPage } from './metrics-page.ts';
 import { portsPage } from './ports-page.ts';
@@ -17,6 +18,7 @@ export async function referencePages(): Promise<Map<string, string>> {
     ['cli.md', cliPage()],
     ['components.md', componentsPage()],
     ['labels-and-annotations.md', keysPage()],
+    ['limits.md', withCurrentLimits(readFileSync(join(referenceDirectory, 'limits.md'), 'utf8'))],
     ['metrics.md', await metricsPage()],
     ['ports.md', portsPage()],
     ...apiPages().map(([file, text]) => [`api/${file}`, text] as const),

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { names } from '../../api/kinds/names.ts';
 import { internalPrograms, programs } from '../../docs/generator/components-page.ts';
 import { describedKeys } from '../../docs/generator/keys-page.ts';
+import { withCurrentLimits } from '../../docs/generator/limits-page.ts';
 import { escaped, table } from '../../docs/generator/markdown.ts';
 import { generatedFiles, referenceDirectory, referencePages } from '../../docs/generator/pages.ts';
 import { sourceFiles, textOf } from '../structure/source-tree.ts';
@@ -25,7 +26,7 @@ describe('the generated reference', () => {
 
   it('describes every flag and field', () => {
     const undescribed = [...pages]
-      .filter(([file]) => file !== 'ports.md')
+      .filter(([file]) => file !== 'ports.md' && file !== 'limits.md')
       .flatMap(([, text]) => text.match(/^\| `.*\| (\.|Allowed values: [^|]*)? \|$/gm) ?? []);
     expect(undescribed).toEqual([]);
   });
@@ -43,6 +44,28 @@ describe('the generated reference', () => {
     );
     expect(names.length).toBeGreaterThan(10);
     expect(names.filter((name) => !pages.get('metrics.md')?.includes(`\`${name}\``))).toEqual([]);
+  });
+});
+
+describe('a figure of limits.md', () => {
+  it.each([
+    ['7 KiB', '1.5 MiB', 'api/store/store.ts#maxValueBytes'],
+    ['7 days', '10 s', 'api/server/http/listener.ts#defaultClientTimeouts.headersMs'],
+    ['7', '100,000', 'Job#spec.replicas'],
+    ['7 s', '7 days', 'agent#keep-logs'],
+    ['7 GiB', '16 MiB', 'apiserver#audit-log-maxsize,MiB'],
+  ])('changes from %s to %s, the value of %s', (stale, current, source) => {
+    expect(withCurrentLimits(`| ${stale}<!--${source}--> |`)).toBe(`| ${current}<!--${source}--> |`);
+  });
+
+  it.each([
+    '7<!--api/gone.ts#maxValueBytes-->',
+    '7<!--api/store/store.ts#gone-->',
+    '7<!--Job#spec.gone-->',
+    '7<!--agent#gone-->',
+    '7 tasks<!--Job#spec.replicas-->',
+  ])('is refused if its source or unit is unknown: %s', (figure) => {
+    expect(() => withCurrentLimits(figure)).toThrow(figure);
   });
 });
 
