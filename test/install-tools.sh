@@ -44,6 +44,7 @@ install "$tools" kubernetes-client=1.34.3 kubernetes-server=1.34.3 runc=1.4.1 mi
 for version in 22.22.3 24.16.0 25.8.2 26.10.0; do install "$tools/nodejs/$version" "nodejs=$version"; done
 for version in 4.1.6 5.0.11; do install "$tools/openmpi/${version%%.*}" "openmpi=$version"; done
 install "$tools/coredns" coredns=1.8.4
+install "$tools/opentofu" opentofu=1.11.5 terraform-provider-kubernetes=3.1.0
 install "$tools/valkey" valkey-server=9.0.3
 install "$tools/postgresql" postgresql=17.10
 install "$tools/actionlint" actionlint=1.7.12

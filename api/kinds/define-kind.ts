@@ -104,6 +104,8 @@ export interface Strategy<T> {
   validateStatus?: (object: T, old: T) => Cause[];
   /** Whether a write to the status subresource can also change labels. */
   statusWritesLabels?: true;
+  /** Whether objects get any of the `stateAnnotations`, which only Gantry's own clients and kubectl see. */
+  hasStateAnnotations?: true;
   /** Top-level fields, besides metadata and status, whose changes do not increment `generation`. */
   fieldsOutsideGeneration?: readonly string[];
   /** Returns the labels or annotations whose changes increment `generation` too. */

@@ -2,6 +2,7 @@
  * Generates labels-and-annotations.md from the doc comments of the constants that hold `gantry.dev/` keys. The first
  * paragraph of such a comment has the form "Label on Task, set by the job controller. The name of the task's job."
  */
+import { stateAnnotations } from '../../api/kinds/health/reported-annotations.ts';
 import { sourceFiles, textOf } from '../../test/structure/source-tree.ts';
 import { code, escaped, page, paragraph, table } from './markdown.ts';
 
@@ -43,7 +44,8 @@ export function keysPage(): string {
     keyTable(keys.filter(isForUsers)),
     '## Keys that Gantry sets',
     paragraph(`You can read these keys and select by the labels, but do not change them. Removing a finalizer
-      skips the cleanup that it waits for.`),
+      skips the cleanup that it waits for. Only Gantry's own clients and kubectl see the keys of the type State, which are
+      annotations. Another client reads and writes them only if it sends the header \`gantry-stored-form: 1\`.`),
     keyTable(setByGantry),
     '## Other names',
     'These names have the same form, but are not keys in the metadata of an object.',
@@ -56,7 +58,7 @@ function keyTable(keys: readonly DescribedKey[]): string {
     ['Key', 'Type', 'On', 'Set by', 'Meaning'],
     keys.map(({ key, type = '', on = '', setBy = '', meaning }) => [
       code(key.replace(/[/=-]$/, '$&*')),
-      ...[type, on, setBy, meaning].map(escaped),
+      ...[stateAnnotations.has(key) ? 'State' : type, on, setBy, meaning].map(escaped),
     ]),
   );
 }

@@ -37,7 +37,7 @@ export const tcpRouteKind = defineKind<TcpRoute>({
   storageVersion: names.TCPRoute.version,
   earlierVersions: ['v1alpha2'],
   columns: [nameColumn, ageColumn],
-  strategy: { validate: ({ spec }) => parentCauses(spec.parentRefs) },
+  strategy: { hasStateAnnotations: true, validate: ({ spec }) => parentCauses(spec.parentRefs) },
 });
 
 const tlsDescription = 'A TLSRoute routes TLS connections to Services by host name (SNI).';
@@ -63,5 +63,5 @@ export const tlsRouteKind = defineKind<TlsRoute>({
   storageVersion: names.TLSRoute.version,
   earlierVersions: ['v1alpha3', 'v1alpha2'],
   columns: [nameColumn, ageColumn],
-  strategy: { validate: ({ spec }) => parentCauses(spec.parentRefs) },
+  strategy: { hasStateAnnotations: true, validate: ({ spec }) => parentCauses(spec.parentRefs) },
 });

@@ -217,7 +217,7 @@ export const gatewayKind = defineKind<Gateway>({
     textColumn('Backends', 'The number of backend Services that have a ready task.', backendsCell),
     ageColumn,
   ],
-  strategy: { validate: ({ spec }) => listenersCauses(spec.listeners) },
+  strategy: { hasStateAnnotations: true, validate: ({ spec }) => listenersCauses(spec.listeners) },
 });
 
 function listenersCauses(listeners: readonly Listener[]): Cause[] {

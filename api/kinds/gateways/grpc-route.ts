@@ -106,6 +106,7 @@ export const grpcRouteKind = defineKind<GrpcRoute>({
   earlierVersions: [],
   columns: [nameColumn, hostnamesColumn, ageColumn],
   strategy: {
+    hasStateAnnotations: true,
     validate: ({ spec: { parentRefs, rules = [] } }) => [
       ...parentCauses(parentRefs),
       ...ruleNameCauses(rules),

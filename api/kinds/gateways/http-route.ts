@@ -166,6 +166,7 @@ export const httpRouteKind = defineKind<HttpRoute>({
   earlierVersions: ['v1beta1'],
   columns: [nameColumn, hostnamesColumn, ageColumn],
   strategy: {
+    hasStateAnnotations: true,
     validate: ({ spec }) => [
       ...parentCauses(spec.parentRefs),
       ...ruleNameCauses(spec.rules),

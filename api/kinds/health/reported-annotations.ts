@@ -1,13 +1,30 @@
-/** The annotations in which controllers report on Ingresses, Gateways and routes, whose status has no room for that. */
-import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
+/** The annotations in which Gantry keeps state on objects of Kubernetes' kinds, whose status has no room for it. */
+
+import { lastBackupAnnotation } from '../backups/backup-names.ts';
+import { certificateStatusAnnotation, challengeAnnotation } from '../certificates/certificate-names.ts';
+import { imagePinsAnnotation } from '../images/image-pins.ts';
+import { hostClaimsAnnotation } from '../networking/host-claims.ts';
 import {
   certificateExpiryAnnotation,
   certificateExpiryTimeAnnotation,
   problemsAnnotation,
   readyBackendsAnnotation,
 } from '../services/ingress-columns.ts';
+import { announcingNodeAnnotation } from '../services/load-balancer.ts';
 import { requestsFailingAnnotation } from '../services/request-failure.ts';
+import { scaleFromZeroJobsAnnotation } from '../services/service-labels.ts';
+import { heldByAnnotation } from '../storage/claim-hold.ts';
+import { replicasAnnotation } from '../storage/shared-storage.ts';
+import { unobservedAnnotation } from '../storage/unobserved-volume.ts';
+import { unconfirmedAnnotation } from '../storage/volume-names.ts';
+import {
+  grownFromAnnotation,
+  sizeLimitAnnotation,
+  usedBytesAnnotation,
+  volumeNodeAnnotation,
+} from '../storage/volume-size.ts';
 
+/** What controllers report on Ingresses, Gateways and routes. */
 const reported: ReadonlySet<string> = new Set([
   readyBackendsAnnotation,
   certificateExpiryAnnotation,
@@ -15,6 +32,25 @@ const reported: ReadonlySet<string> = new Set([
   certificateStatusAnnotation,
   problemsAnnotation,
   requestsFailingAnnotation,
+]);
+
+/** The state on objects that users create. The API server hides it from most clients. */
+export const stateAnnotations: ReadonlySet<string> = new Set([
+  ...reported,
+  announcingNodeAnnotation,
+  challengeAnnotation,
+  grownFromAnnotation,
+  heldByAnnotation,
+  hostClaimsAnnotation,
+  imagePinsAnnotation,
+  lastBackupAnnotation,
+  replicasAnnotation,
+  scaleFromZeroJobsAnnotation,
+  sizeLimitAnnotation,
+  unconfirmedAnnotation,
+  unobservedAnnotation,
+  usedBytesAnnotation,
+  volumeNodeAnnotation,
 ]);
 
 type Annotations = Record<string, string>;

@@ -78,6 +78,7 @@ export const ingressKind = messageKind<Ingress>(names.Ingress, {
     ['Backends', 'The number of backend Services that have a ready task.', backendsCell],
     ['Problems', 'Problems with the Ingress. Use `describe` for details.', problemsCell],
   ],
+  hasStateAnnotations: true,
   validate: (ingress, old) => [...ingressCauses(ingress), ...(old ? [] : classAnnotationCauses(ingress))],
   validateStatus: (ingress) => ingressStatusCauses(ingress),
 });

@@ -63,6 +63,7 @@ export const podKind = defineKind<Pod>({
   },
   columns: podColumns,
   strategy: {
+    hasStateAnnotations: true,
     ...strategy,
     applyDefaults: defaultPod,
     validate: validatePod,

@@ -65,6 +65,7 @@ export const serviceKind = defineKind<Service>({
     ),
   ],
   strategy: {
+    hasStateAnnotations: true,
     nameError: (name) => dnsLabelError(name),
     applyDefaults: defaultService,
     validate: validateService,

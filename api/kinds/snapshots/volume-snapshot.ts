@@ -92,6 +92,7 @@ export const volumeSnapshotKind = defineKind<VolumeSnapshot>({
     { ...column('Error', 'The latest error.', ({ status }) => status?.error?.message), priority: 1 },
   ],
   strategy: {
+    hasStateAnnotations: true,
     validate: ({ spec }, old) => [
       ...sourceCauses(
         spec.source,

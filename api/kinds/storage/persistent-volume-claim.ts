@@ -150,6 +150,7 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
     ),
   ],
   strategy: {
+    hasStateAnnotations: true,
     applyDefaults: ({ metadata, spec }) => {
       keepFinalizer(metadata, claimProtection);
       roundUpToMilli(spec.resources.requests);

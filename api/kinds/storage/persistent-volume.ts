@@ -157,6 +157,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
     ),
   ],
   strategy: {
+    hasStateAnnotations: true,
     applyDefaults: ({ metadata, spec }) => {
       keepFinalizer(metadata, volumeProtection);
       roundUpToMilli(spec.capacity);

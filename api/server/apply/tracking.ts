@@ -5,12 +5,14 @@
  * Objects that Gantry's own components create get no managedFields, so they avoid the cost of tracking
  * (docs/design/0004-server-side-apply.md).
  */
+
 import { sameJson } from '../../../lib/json.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject, ManagedFieldsEntry } from '../../meta/object-meta.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { isOwnKind } from '../objects/field-validation.ts';
+import { hidesState, withoutState } from '../responses/hidden-state.ts';
 import { wantsNormalForm } from '../responses/negotiate.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { nodeNameOf, type User } from '../user.ts';
@@ -73,7 +75,9 @@ function ownershipsAfter(call: Call, { old, next, given }: TrackedUpdate): reado
   // Do not track field ownership for an object that has no managedFields, because the earlier owners of its
   // fields are unknown. Tracking starts with the first server-side apply.
   if (ownerships.length === 0) return [];
-  const touched = touchedParts(call, old, next);
+  const touched = hidesState(call)
+    ? touchedParts(call, withoutState(old), withoutState(next))
+    : touchedParts(call, old, next);
   if (!touched) return ownerships;
   // Writes by Gantry's own components are normally not recorded in managedFields. Writes to the `scale`
   // subresource are always recorded, so that an autoscaler owns `replicas`. Otherwise an apply would silently

@@ -81,6 +81,7 @@ export class CachedObject {
   #content: Buffer | (() => AnyObject);
   /** The result of `bytesAs`. It is the same buffer as `bytes` if the form changes nothing. */
   #formed: Buffer | undefined;
+  #form: Reader<AnyObject> | undefined;
   /**
    * This object's labels and selectable fields, cached so that matching a selector does not have to parse the
    * JSON.
@@ -110,12 +111,9 @@ export class CachedObject {
     return this.#content;
   }
 
-  /**
-   * Returns the JSON of `form(object)`, which is computed once. Every caller must pass the same function, which
-   * must not modify the object.
-   */
-  bytesAs(form: (object: AnyObject) => AnyObject): Buffer {
-    if (this.#formed) return this.#formed;
+  /** Returns the JSON of `form(object)`, which is kept until a caller passes another function. */
+  bytesAs(form: Reader<AnyObject>): Buffer {
+    if (this.#formed && this.#form === form) return this.#formed;
     const content = this.#content;
     if (typeof content === 'function') this.#formed = encodeAtRevision(form(content()), this.revision);
     else {
@@ -123,6 +121,7 @@ export class CachedObject {
       const formed = form(object);
       this.#formed = formed === object ? content : jsonBuffer(formed);
     }
+    this.#form = form;
     return this.#formed;
   }
 

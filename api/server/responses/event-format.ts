@@ -36,13 +36,14 @@ export function eventFormat(
   clock: Clock,
 ): EventFormat {
   const isNormal = representation.isNormal === true;
+  const formId = `${isNormal}/${representation.hidesState}`;
   switch (representation.type) {
     case 'table':
       return tableFormat(served, representation, clock);
     case 'metadata': {
       const { version } = representation;
       return {
-        shareId: `metadata/${version}/${isNormal}`,
+        shareId: `metadata/${version}/${formId}`,
         bookmarkOf: { kind: 'PartialObjectMetadata', apiVersion: `meta.k8s.io/${version}` },
         frame: (type, object) =>
           line(
@@ -55,7 +56,7 @@ export function eventFormat(
     }
     default:
       return {
-        shareId: isNormal ? 'normal' : 'json',
+        shareId: `json/${formId}`,
         isNormal,
         bookmarkOf: referenceTo(served),
         frame: (type, object) => line(type, bytesOf(object.inVersion(served.kind), representation)),

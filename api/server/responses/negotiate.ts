@@ -15,8 +15,14 @@ export type Representation =
   | { type: 'metadata'; version: 'v1' | 'v1beta1' }
   | { type: 'discovery'; version: 'v2' | 'v2beta1' };
 
-/** `isNormal` is set if the objects get the normal form of Kubernetes (api/server/protobuf/normal-form.ts). */
-export type ObjectRepresentation = Representation & { isNormal?: boolean };
+export interface ObjectForm {
+  /** Whether objects get the normal form of Kubernetes (api/server/protobuf/normal-form.ts). */
+  isNormal?: boolean;
+  /** Whether the annotations with Gantry's state are left out (hidden-state.ts). */
+  hidesState?: boolean;
+}
+
+export type ObjectRepresentation = Representation & ObjectForm;
 
 /** How much of the object each Table row includes in addition to its cells. */
 export type IncludeObject = 'None' | 'Metadata' | 'Object';

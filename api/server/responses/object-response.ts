@@ -4,11 +4,13 @@
  */
 
 import type { Clock } from '../../../lib/clock.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import { hasMessage } from '../protobuf/message-table.ts';
 import { normalForm } from '../protobuf/normal-form.ts';
+import { hidesState, withoutState } from './hidden-state.ts';
 import { negotiate, type ObjectRepresentation, wantsNormalForm } from './negotiate.ts';
 import { partialMetadata, tableOf } from './table.ts';
 
@@ -25,11 +27,15 @@ export interface ResponseContext {
 export function representationOf({ request, query, served }: ResponseContext): ObjectRepresentation {
   const includeObject = query.get('includeObject');
   const asked = negotiate(request.headers['accept'], includeObject === null ? {} : { includeObject });
-  return Object.assign(asked, { isNormal: hasMessage(served.kind) && wantsNormalForm(request) });
+  const isNormal = hasMessage(served.kind) && wantsNormalForm(request);
+  return Object.assign(asked, { isNormal, hidesState: hidesState({ request, served }) });
 }
 
-export function bytesOf(object: CachedObject, { isNormal }: ObjectRepresentation): Buffer {
-  return isNormal ? object.bytesAs(normalForm) : object.bytes;
+const normalWithoutState = (object: AnyObject): AnyObject => normalForm(withoutState(object));
+
+export function bytesOf(object: CachedObject, form: ObjectRepresentation): Buffer {
+  if (form.hidesState) return object.bytesAs(normalWithoutState);
+  return form.isNormal ? object.bytesAs(normalForm) : object.bytes;
 }
 
 /** Responds with an object that is computed and not stored, such as a Scale or a TokenReview. */

@@ -8,13 +8,12 @@ import type { Column } from '../../kinds/define-kind.ts';
 import type { AnyObject, ListMeta } from '../../meta/object-meta.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import { normalForm } from '../protobuf/normal-form.ts';
-import type { IncludeObject } from './negotiate.ts';
+import { withoutState } from './hidden-state.ts';
+import type { IncludeObject, ObjectForm } from './negotiate.ts';
 
-export interface TableOptions {
+export interface TableOptions extends ObjectForm {
   includeObject: IncludeObject;
   version?: 'v1' | 'v1beta1';
-  /** Whether the rows' objects get the normal form of Kubernetes. */
-  isNormal?: boolean;
   /** The current time, used to compute age columns. */
   nowMs: number;
   listMeta?: ListMeta;
@@ -69,13 +68,15 @@ function cellOf(column: Column<AnyObject>, object: AnyObject, nowMs: number): Ce
 function rowObject(object: AnyObject, options: TableOptions): object {
   if (options.includeObject === 'None') return {};
   if (options.includeObject === 'Metadata') return { object: partialMetadata(object, options) };
-  return { object: options.isNormal ? normalForm(object) : object };
+  const shown = options.hidesState ? withoutState(object) : object;
+  return { object: options.isNormal ? normalForm(shown) : shown };
 }
 
 export function partialMetadata(
-  { apiVersion, kind, metadata }: AnyObject,
-  { version = 'v1', isNormal }: Pick<TableOptions, 'version' | 'isNormal'>,
+  object: AnyObject,
+  { version = 'v1', isNormal, hidesState }: Pick<TableOptions, 'version' | keyof ObjectForm>,
 ): Pick<AnyObject, 'apiVersion' | 'kind' | 'metadata'> {
+  const { apiVersion, kind, metadata } = hidesState ? withoutState(object) : object;
   return {
     kind: 'PartialObjectMetadata',
     apiVersion: `meta.k8s.io/${version}`,

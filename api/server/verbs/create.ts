@@ -21,6 +21,7 @@ import { CachedObject } from '../objects/cached-object.ts';
 import { isOwnKind } from '../objects/field-validation.ts';
 import { stampObject, startObject } from '../objects/object-lifecycle.ts';
 import { fillDefaults, objectOf, validateObject, warningsOf } from '../objects/object-validation.ts';
+import { keepHiddenState } from '../responses/hidden-state.ts';
 import { objectResponse } from '../responses/object-response.ts';
 import { isTakenClaim } from '../writes/claims.ts';
 import { bothGuards } from '../writes/disruption-guard.ts';
@@ -39,6 +40,7 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   if (typeof draft.metadata.name === 'string') call.audit.name = draft.metadata.name;
   startObject(call.served.kind, draft);
   settleNamespace(call, draft);
+  keepHiddenState(call, draft);
   const preparing = admitAt('prepare', call, { object: draft });
   if (preparing) await preparing;
   const generated = !draft.metadata.name && !!draft.metadata.generateName;

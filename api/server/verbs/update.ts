@@ -40,6 +40,7 @@ import {
 import { applyPatch } from '../patch/patch.ts';
 import { hasMessage } from '../protobuf/message-table.ts';
 import { dropUnsetFields, normalCopy, withoutFormChanges } from '../protobuf/normal-form.ts';
+import { hidesState, keepHiddenState, withoutState } from '../responses/hidden-state.ts';
 import { wantsNormalForm } from '../responses/negotiate.ts';
 import { objectResponse } from '../responses/object-response.ts';
 import { keepEmptyFields } from '../schema/empty-fields.ts';
@@ -173,7 +174,8 @@ function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
   // reach a job, so that the autoscaler can start a job that is scaled to zero. The node may have no read
   // access to that job. The request has no body, so it cannot be used to probe the job's content.
   if (call.path.subresource !== 'demand') requireVisibleToNode(call, old);
-  const proposed = propose(draftOf(old));
+  const proposed = propose(draftOf(hidesState(call) ? withoutState(old) : old));
+  keepHiddenState(call, proposed, old);
   const { uid, resourceVersion } = proposed.metadata;
   checkPreconditions(served.kind, old, { uid, resourceVersion });
   return wantsNormalForm(call.request) ? withoutFormChanges(proposed, old) : proposed;

@@ -300,9 +300,9 @@ export const tolerated: Tolerance[] = [
   },
   {
     difference:
-      'A Namespace has the finalizer `gantry.dev/namespace-content`, an Ingress the annotation `gantry.dev/host-claims`, and a Service with `externalIPs` a condition that says whether they were admitted. An update cannot remove the protection finalizer of a volume or a claim that is not being deleted, and a VolumeAttributesClass has none.',
+      'A Namespace has the finalizer `gantry.dev/namespace-content`, and a Service with `externalIPs` a condition that says whether they were admitted. An update cannot remove the protection finalizer of a volume or a claim that is not being deleted, and a VolumeAttributesClass has none.',
     reason:
-      "Security: a namespace's objects must not reappear in a new one, and a host name or an address belongs to the namespace that claimed it first. A volume must not be deleted while it is in use, and none uses a VolumeAttributesClass.",
+      "Security: a namespace's objects must not reappear in a new one, and an address belongs to the namespace that claimed it first. A volume must not be deleted while it is in use, and none uses a VolumeAttributesClass.",
     covers: ({ kind, at, gantry, kubernetes, step }) =>
       (kind === 'v1 Namespace' && at === 'events') ||
       (at === 'metadata.finalizers' &&
@@ -314,9 +314,6 @@ export const tolerated: Tolerance[] = [
       (kind === 'v1 Namespace' &&
         at.endsWith('metadata.finalizers') &&
         gantry?.includes('gantry.dev/namespace-content')) ||
-      (kind.endsWith(' Ingress') &&
-        at.includes('metadata.annotations') &&
-        `${at} ${JSON.stringify(gantry)}`.includes('gantry.dev/host-claims')) ||
       (at.endsWith('status.conditions') && /ExternalAddressesAdmitted/.test(JSON.stringify(gantry) ?? '')),
   },
   {

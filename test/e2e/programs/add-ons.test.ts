@@ -2,8 +2,9 @@
 /**
  * Runs unmodified add-ons as Deployments, each with its own service account: Traefik, CoreDNS, and kube-scheduler as a
  * second scheduler. Their containers have no image and run the installed programs, which saves the time of a build.
+ * OpenTofu shares their cluster.
  */
-import { readFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { eventually, eventuallyPasses, patience } from '../../kit/eventually.ts';
@@ -13,7 +14,7 @@ import { newestKubectl } from '../local-cluster.ts';
 import { tool, tools } from './installed.ts';
 import { IsolatedCluster } from './isolated-cluster.ts';
 
-const programs = ['bin/traefik', 'bin/kube-scheduler', 'coredns'].map((name) => tool(name, 'ci'));
+const programs = ['bin/traefik', 'bin/kube-scheduler', 'coredns', 'opentofu'].map((name) => tool(name, 'ci'));
 
 /** Traefik waits until it can watch all of these. */
 const traefikKinds = `IngressRoute IngressRouteTCP IngressRouteUDP Middleware MiddlewareTCP ServersTransport
@@ -154,5 +155,31 @@ describe('add-ons', needs(...programs), () => {
     for (const event of events) expect(event).toMatchObject({ ...keys, involvedObject: { kind: 'Pod' } });
     const log = await cluster.kubectl('logs', '-n', 'kube-system', 'deployment/kube-scheduler');
     expect(log).not.toMatch(/Failed to watch|forbidden|Server rejected event/);
+  });
+
+  // This test is last, because its Ingress starts Gantry's own proxy.
+  it('OpenTofu finds no drift in objects on which Gantry keeps state, and its updates keep that state', async () => {
+    const cwd = join(cluster.home, 'opentofu');
+    cpSync(join(import.meta.dirname, 'opentofu.tf'), join(cwd, 'main.tf'));
+    const env = { CHECKPOINT_DISABLE: '1', KUBE_CONFIG_PATH: join(cwd, 'kubeconfig') };
+    writeFileSync(env.KUBE_CONFIG_PATH, await cluster.kubectl('config', 'view', '--flatten'));
+    const tofu = (...args: string[]) =>
+      cluster.run([join(tools, 'opentofu/bin/tofu'), ...args, '-no-color', '-input=false'], { cwd, env });
+    const state = (object: string, key: string) =>
+      cluster.field(`.metadata.annotations.gantry\\.dev/${key}`, '-n', 'tofu', object);
+
+    await tofu('init', `-plugin-dir=${join(tools, 'opentofu/plugins')}`);
+    await tofu('apply', '-auto-approve');
+    await state('pvc/data', 'size-limit');
+    await state('service/site', 'answering-node');
+    await state('ingress/site', 'ready-backends');
+    const claims = await state('ingress/site', 'host-claims');
+    expect(await tofu('plan')).toContain('No changes.');
+
+    // The provider adds the first annotation by replacing the whole map.
+    const annotated = '-var=annotations={team="shop"}';
+    expect(await tofu('apply', '-auto-approve', annotated)).toContain('0 added, 3 changed, 0 destroyed');
+    expect(await state('ingress/site', 'host-claims')).toBe(claims);
+    expect(await tofu('plan', annotated)).toContain('No changes.');
   });
 });

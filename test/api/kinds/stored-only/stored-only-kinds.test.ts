@@ -3,7 +3,7 @@
  * kubectl prints for them.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { TestServer } from '../../server/test-server.ts';
+import { storedForm, TestServer } from '../../server/test-server.ts';
 
 let server: TestServer;
 beforeAll(async () => {
@@ -94,10 +94,8 @@ describe('kubectl prints the columns of', () => {
       ['Limited', '30', '64', '8', '50'],
     ],
   ])('%s', async (_what, path, fields, cells) => {
-    const { status, body } = await server.post(`${path}${strictly}`, {
-      metadata: { generateName: 'x-' },
-      ...fields,
-    });
+    const draft = { metadata: { generateName: 'x-' }, ...fields };
+    const { status, body } = await server.post(`${path}${strictly}`, draft, storedForm);
     expect([status, body.message]).toEqual([201, undefined]);
     const table = await server.get(`${path}/${body.metadata.name}`, asTable);
     expect(table.body.rows[0].cells.slice(1, -1)).toEqual(cells);

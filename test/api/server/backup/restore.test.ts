@@ -16,7 +16,7 @@ import { silentLogger } from '../../../../lib/logger.ts';
 import { seededRandom } from '../../../../lib/random.ts';
 import { TestEtcd } from '../../../kit/etcd.ts';
 import { eventually } from '../../../kit/eventually.ts';
-import { nodeUser, TestServer, take } from '../test-server.ts';
+import { nodeUser, storedForm, TestServer, take } from '../test-server.ts';
 
 const core = '/api/v1/namespaces/default';
 const gantry = '/apis/gantry.dev/v1/namespaces/default';
@@ -427,7 +427,7 @@ it('a new cluster counts restored nodes, tasks and volumes as unknown, and repea
 
   const fresh = await start(8);
   await fresh.post('/restore', backup);
-  const read = async (path: string) => (await fresh.get(path)).body;
+  const read = async (path: string) => (await fresh.get(path, storedForm)).body;
   const unknown = expect.arrayContaining([expect.objectContaining({ type: 'Ready', status: 'Unknown' })]);
   expect((await read('/api/v1/nodes/n1')).status.conditions).toEqual(unknown);
   const task = await read(`${gantry}/tasks/web-0-0`);
