@@ -313,8 +313,7 @@ describe('a watch', () => {
   test('throws ServiceUnavailable when the connection breaks', async () => {
     handler = (request, response) => {
       response.writeHead(200);
-      response.write(line('ADDED', 'a'));
-      setTimeout(() => request.socket.destroy(), 20);
+      response.write(line('ADDED', 'a'), () => request.socket.destroy());
     };
     await expect(namesUntilEnd()).rejects.toSatisfy((error) => hasReason(error, 'ServiceUnavailable'));
   });
@@ -351,8 +350,7 @@ describe('a watch', () => {
     handler = (_request, response) => {
       response.writeHead(200);
       const fill = (): void => {
-        while (written < 1_000 && response.write(line('ADDED', filler))) written++;
-        if (written < 1_000) response.once('drain', fill);
+        if (++written < 1_000) response.write(line('ADDED', filler), (error) => error ?? fill());
       };
       fill();
     };

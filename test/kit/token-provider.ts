@@ -20,6 +20,8 @@ export interface TokenProvider {
   asked(): number;
   /** Sets whether the provider leaves all requests unanswered. */
   hang(isHanging: boolean): void;
+  /** Returns how many requests arrived while the provider was hanging. */
+  unanswered(): number;
   stop(): Promise<void>;
 }
 
@@ -47,9 +49,11 @@ export async function startTokenProvider({
   let answer: RequestListener = () => {};
   let isHanging = false;
   let asked = 0;
+  let unanswered = 0;
   const server = createServer({ cert: serving.certPem, key: serving.keyPem }, (request, response) => {
     if (request.url === '/jwks') asked++;
-    if (!isHanging) answer(request, response);
+    if (isHanging) unanswered++;
+    else answer(request, response);
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -97,6 +101,7 @@ export async function startTokenProvider({
         .setExpirationTime('5m')
         .sign(privateKey),
     asked: () => asked,
+    unanswered: () => unanswered,
     hang: (hanging) => {
       isHanging = hanging;
     },

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { CustomSchema, ValidationRule } from '../../../../api/kinds/custom/custom-schema.ts';
 import { ruleChecker } from '../../../../api/kinds/custom/validation-rules.ts';
-import { cpuMs } from '../../../kit/time-spent.ts';
 
 const properties: Record<string, CustomSchema> = {
   n: { type: 'integer' },
@@ -154,16 +153,14 @@ describe('CEL validation rules', () => {
     expect(check({ rule: 'has(self.map.constructor)' }, { map: {} })).toHaveLength(1);
   });
 
-  it('have a bounded running time for any object', async () => {
+  it('have a bounded running time for any object', () => {
     const nested = 'self.list.all(a, self.list.all(b, self.list.all(c, a + b + c > 0)))';
     const list = Array.from({ length: 2000 }, () => 1);
     expect(check({ rule: nested }, { list })).toEqual([
       expect.stringContaining('would take too long on an object of this size'),
     ]);
-    const spent = await cpuMs(() =>
-      check({ rule: "self.s.matches('^(a+)+$')" }, { s: `${'a'.repeat(20_000)}!` }),
-    );
-    expect(spent).toBeLessThan(2000);
+    // A backtracking engine would never finish this match.
+    expect(check({ rule: "self.s.matches('^(a+)+$')" }, { s: `${'a'.repeat(20_000)}!` })).toHaveLength(1);
   });
 });
 

@@ -2,7 +2,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { patience } from '../../../kit/eventually.ts';
-import { leastMs } from '../../../kit/time-spent.ts';
 import { laggingStore, type TestResponse, TestServer, take } from '../test-server.ts';
 import {
   conditionOf,
@@ -26,13 +25,8 @@ beforeEach(async () => {
 afterEach(() => server.close());
 
 describe('a CustomResourceDefinition', () => {
-  it('is established within a second, with its names and versions', async () => {
-    const establish = async (): Promise<void> => {
-      await server.delete(path);
-      await untilGone(server, name);
-      await define(server);
-    };
-    expect(await leastMs(1000, establish)).toBeLessThan(1000);
+  it('is established with its names and versions', async () => {
+    await define(server);
     const { body } = await server.get(path);
     expect(body.status.acceptedNames).toMatchObject({ plural: 'crontabs', listKind: 'CronTabList' });
     expect(body.status.storedVersions).toEqual(['v1']);

@@ -262,10 +262,10 @@ it('serves other requests and uses cached keys while the provider hangs', async 
   expect((await server.get('/api/v1/namespaces')).status).toBe(200);
   expect(await userOf(known)).toBeDefined();
   expect((await waiting).status).toBe(503);
-  // The last attempt to fetch the keys has just failed, so this request fails without waiting.
-  const beganMs = performance.now();
+  // The last attempt to fetch the keys has just failed, so this request fails without another one.
+  const unanswered = provider.unanswered();
   expect((await server.server.handle({ ...request, headers: { authorization } })).status).toBe(503);
-  expect(performance.now() - beganMs).toBeLessThan(4000);
+  expect(provider.unanswered()).toBe(unanswered);
   provider.hang(false);
   await server.close();
 });
