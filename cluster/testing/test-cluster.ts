@@ -7,6 +7,7 @@
  *   await cluster.until(() => runtime.idle);
  *   await cluster.stop();
  */
+
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -31,6 +32,7 @@ import type {
 } from '../../client/transport/transport.ts';
 import { sleep, systemClock, VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
+import { poll } from '../../lib/poll.ts';
 import { seededRandom } from '../../lib/random.ts';
 import { readAll } from '../../lib/read-all.ts';
 
@@ -98,8 +100,8 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
 /**
  * Advances the virtual clock until `work` settles, and returns its result. Fails after 120 s of virtual time.
  *
- * The first 60 s pass as fast as possible. After that, the clock slows to real speed, in case `work` is
- * waiting for real I/O.
+ * The clock stands still during file operations, unless they keep it waiting for 5 s. Otherwise the first 60 s pass
+ * as fast as possible. After that, the clock slows to real speed, in case `work` is waiting for other I/O.
  */
 export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise<T> {
   let over = false;
@@ -109,7 +111,12 @@ export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise
   ended.catch(() => {});
   const slowFromMs = clock.monotonicMs() + 60_000;
   const stepMs = 10;
+  const mayAdvance = (): boolean =>
+    over || !process.getActiveResourcesInfo().some((type) => /^FSReq|CloseReq$/.test(type));
+  let awaitsFiles: boolean | undefined = true;
   const isOver = async (): Promise<boolean> => {
+    if (awaitsFiles)
+      awaitsFiles = await poll(mayAdvance, { clock: systemClock, intervalMs: 1, timeoutMs: 5000 });
     if (!over && clock.monotonicMs() > slowFromMs) await sleep(systemClock, stepMs);
     return over;
   };
