@@ -17,6 +17,14 @@ import { readHeartbeat } from '../lib/heartbeat.ts';
 import type { Logger } from '../lib/logger.ts';
 import { backoffMs, Loop } from '../lib/loop.ts';
 import { outputTo } from '../lib/output-to.ts';
+import {
+  apiServerHangLimits,
+  defaultHangLimits,
+  type HangLimits,
+  hangDetails,
+  observe,
+  ProgressMonitor,
+} from '../lib/progress-monitor.ts';
 import type { Component, SupervisedHome } from './component.ts';
 import { boundLogs } from './component-logs.ts';
 import { readJson, writeJson } from './host/json-file.ts';
@@ -28,7 +36,6 @@ import {
   signal,
   terminate,
 } from './host/process-identity.ts';
-import { defaultHangLimits, type HangLimits, observe, ProgressMonitor } from './progress-monitor.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {
   /**
@@ -112,7 +119,7 @@ export async function readComponents(home: Pick<SupervisedHome, 'partsFile'>): P
 
 export class Supervisor {
   readonly #home: Pick<SupervisedHome, 'partsFile' | 'heartbeats'>;
-  readonly #hangLimits: HangLimits;
+  readonly #hangLimits: HangLimits | undefined;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #self: SupervisorIdentity;
@@ -131,7 +138,7 @@ export class Supervisor {
 
   constructor(
     home: Pick<SupervisedHome, 'partsFile' | 'heartbeats'>,
-    { clock, logger, self, hangLimits = defaultHangLimits }: SupervisorOptions,
+    { clock, logger, self, hangLimits }: SupervisorOptions,
   ) {
     this.#hangLimits = hangLimits;
     this.#home = home;
@@ -199,9 +206,10 @@ export class Supervisor {
   }
 
   #adopt(part: Component, running: RunningComponent | undefined): ComponentState {
+    const limits = part.name === 'apiserver' ? apiServerHangLimits : defaultHangLimits;
     const state: ComponentState = {
       part,
-      progress: new ProgressMonitor(join(this.#home.heartbeats, part.name), this.#hangLimits),
+      progress: new ProgressMonitor(join(this.#home.heartbeats, part.name), this.#hangLimits ?? limits),
       restarts: running?.restarts ?? 0,
       startedMs: this.#clock.monotonicMs(),
       failures: 0,
@@ -266,10 +274,11 @@ export class Supervisor {
   }
 
   #endHung({ part, running, progress }: ComponentState, nowMs: number): void {
-    if (!running || !progress.check(observe(progress.file, running.pid), nowMs)) return;
-    if (signal(running, 'SIGKILL'))
+    if (!running) return;
+    const seen = observe(progress.file, running.pid);
+    if (progress.check(seen, nowMs) && signal(running, 'SIGKILL'))
       this.#logger.error(
-        { part: part.name, pid: running.pid },
+        { part: part.name, pid: running.pid, ...hangDetails(seen) },
         'component has stopped making progress; killing and restarting it',
       );
   }

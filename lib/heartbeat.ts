@@ -1,6 +1,6 @@
 /**
  * A component's heartbeat: a small file with a counter that the process increments while its event loop runs, so
- * that its supervisor can detect a hang (cluster/progress-monitor.ts, design 0099). While the process traces its
+ * that its supervisor can detect a hang (lib/progress-monitor.ts, design 0099). While the process traces its
  * work (work-tracer.ts), the file also names the work in progress.
  *
  * Invariant: a heartbeat that cannot be written is removed, so that a full disk never looks like a hang.
@@ -22,6 +22,8 @@ export interface HeartbeatRecord {
   pid: number;
   beats: number;
   work?: TracedWork;
+  /** The newest requests that were in progress when the record was written, oldest first. */
+  requests?: string[];
   /** Set when the process exits with an uncaught error. `work` is then the work that caused the error. */
   hasCrashed?: true;
 }
@@ -33,14 +35,17 @@ export interface Failure {
   culprit?: TracedWork;
 }
 
+const maxShownRequests = 5;
+
 export class Heartbeat {
-  readonly #file: string;
+  readonly file: string;
+  readonly #requests: string[] = [];
   #fd: number | undefined;
   #beats = 0;
   #work: TracedWork | undefined;
 
   constructor(file: string) {
-    this.#file = file;
+    this.file = file;
     try {
       this.#fd = openSync(file, 'w', 0o600);
     } catch {
@@ -58,6 +63,17 @@ export class Heartbeat {
     this.#write();
   }
 
+  /** Names a request in the file before it runs, because a process that hangs can report nothing. */
+  async during<R>(request: string, handle: () => Promise<R>): Promise<R> {
+    this.#requests.push(request);
+    this.#write();
+    try {
+      return await handle();
+    } finally {
+      this.#requests.splice(this.#requests.indexOf(request), 1);
+    }
+  }
+
   reportCrash(work: TracedWork | undefined): void {
     this.#work = work;
     this.#write(true);
@@ -66,12 +82,13 @@ export class Heartbeat {
   /** Overwrites the first line in place, which takes one system call and no new space. */
   #write(hasCrashed?: true): void {
     if (this.#fd === undefined) return;
-    const record = { pid: process.pid, beats: this.#beats, work: this.#work, hasCrashed };
+    const requests = this.#requests.length > 0 ? this.#requests.slice(-maxShownRequests) : undefined;
+    const record = { pid: process.pid, beats: this.#beats, work: this.#work, requests, hasCrashed };
     try {
       writeSync(this.#fd, `${JSON.stringify(record)}\n`, 0);
     } catch {
       this.#fd = undefined;
-      removeHeartbeat(this.#file);
+      removeHeartbeat(this.file);
     }
   }
 }

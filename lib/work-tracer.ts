@@ -43,7 +43,7 @@ export interface TracerOptions {
 }
 
 export class WorkTracer {
-  readonly #heartbeat: Heartbeat;
+  readonly heartbeat: Heartbeat;
   readonly #clock: Clock;
   readonly #cpuMs: () => number;
   readonly #freeBytes: () => number;
@@ -65,7 +65,7 @@ export class WorkTracer {
   #publishedAtMs = 0;
 
   constructor({ heartbeat, clock, cpuMs, freeBytes, lastFailure }: TracerOptions) {
-    this.#heartbeat = heartbeat;
+    this.heartbeat = heartbeat;
     this.#clock = clock;
     this.#cpuMs = cpuMs;
     this.#freeBytes = freeBytes;
@@ -130,7 +130,7 @@ export class WorkTracer {
 
   reportCrash(): void {
     // No hook announces an unhandled rejection, but its promise is the current resource.
-    this.#heartbeat.reportCrash((this.#current ?? this.#attempts.get(executionAsyncResource()))?.work);
+    this.heartbeat.reportCrash((this.#current ?? this.#attempts.get(executionAsyncResource()))?.work);
   }
 
   #enter(attempt: Attempt | undefined): void {
@@ -141,7 +141,7 @@ export class WorkTracer {
     const hasStalled = previous !== undefined && this.#hasStalledSince(this.#publishedAtMs);
     this.#published = next;
     this.#publishedAtMs = this.#clock.monotonicMs();
-    this.#heartbeat.setWork(next?.work);
+    this.heartbeat.setWork(next?.work);
     if (hasStalled) this.#suspect(previous.work);
   }
 
@@ -166,7 +166,7 @@ export class WorkTracer {
       this.#maxHeapBytes = Math.min(limit, used + this.#freeBytes());
     }
     this.#beatAt = { ms, cpuMs: this.#cpuMs() };
-    this.#heartbeat.beat();
+    this.heartbeat.beat();
   }
 
   #trace(): void {

@@ -7,6 +7,7 @@
  * place where a thrown error is converted to a v1.Status.
  */
 
+import type { WorkTracer } from '../../lib/work-tracer.ts';
 import type { APIService } from '../kinds/custom/api-service.ts';
 import { ApiError, hasReason } from '../meta/api-error.ts';
 import { durationMsOf, flagOf } from '../meta/query-values.ts';
@@ -18,6 +19,7 @@ import { withIssuerToken } from './access/issuers/token-issuers.ts';
 import type { LimitedRequest, RequestLimits } from './access/request-limits.ts';
 import { turnFor } from './access/request-turns.ts';
 import { evaluateReview, type ReviewKind, reviewKindOf, tokenIn } from './access/reviews.ts';
+import { isSystemComponent } from './access/tenants.ts';
 import { isDashboardPath } from './aggregation/dashboard-proxy.ts';
 import { proxyToAggregatedServer, remoteServiceOf } from './aggregation/proxy.ts';
 import type { Backend } from './call.ts';
@@ -56,6 +58,7 @@ export interface Pipeline extends RouteServices {
   auditor: Auditor | undefined;
   /** Set in a worker process. */
   relay?: RouteRelay | undefined;
+  tracer?: WorkTracer | undefined;
 }
 
 /**
@@ -141,7 +144,9 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
     const protectedRoute = pathRoute as ProtectedRoute;
     const type = protectedRoute.isLongRunning ? 'long-running' : request.method === 'GET' ? 'read' : 'write';
     return limits.run({ request, path, user, type }, () =>
-      handleProtectedRoute(pipeline, protectedRoute, { request, path: path.path, query, user }),
+      traced(pipeline, facts, () =>
+        handleProtectedRoute(pipeline, protectedRoute, { request, path: path.path, query, user }),
+      ),
     );
   }
   if (!verb) throw methodNotAllowed(request.method);
@@ -165,7 +170,8 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   const handle = review
     ? async () => handleReviewRequest(pipeline, { review, request, verb, user, namespace: path.namespace })
     : route(subRequestOptions(pipeline, request), { request, path, verb, query, user, audit: facts.notes });
-  if (isLongRunning(verb, path)) return limits.run({ request, path, user, type: 'long-running' }, handle);
+  if (isLongRunning(verb, path))
+    return limits.run({ request, path, user, type: 'long-running' }, () => traced(pipeline, facts, handle));
   const receiveAndHandle = async (): Promise<ApiResponse> => {
     await request.receiveBody?.();
     const turn = turnFor(backend.turns, { user, namespace: path.namespace, bytes: request.body.length });
@@ -174,7 +180,7 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
       request.duplicateKeys = [];
       request.body = await yamlToJson(request.body, request.duplicateKeys);
     }
-    return handle();
+    return traced(pipeline, facts, handle);
   };
   const type = verb === 'get' || verb === 'list' ? 'read' : 'write';
   const handleInLane = async (): Promise<ApiResponse> =>
@@ -186,6 +192,22 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   return timeoutMs > 0 && timeoutMs < maxRequestMs
     ? withDeadline(pipeline, timeoutMs, handleInLane)
     : handleInLane();
+}
+
+/** Runs a handler so that the supervisor can name the request if the process hangs (design 0099). */
+function traced(
+  { tracer }: Pipeline,
+  { request, user, path }: RequestFacts,
+  handle: Handler,
+): Promise<ApiResponse> {
+  if (!tracer || !user) return handle();
+  // Leave out the query, which can hold the command of an exec.
+  const name = (): string =>
+    `${request.method} ${request.url.slice(0, 500).split('?', 1)[0]} by ${user.name.slice(0, 200)}`;
+  // Other paths, such as that of a restore, may really need long. Without a culprit, the next attempt gets more time.
+  const run = path.type === 'resource' ? () => tracer.run(() => ({ id: name() }), handle) : handle;
+  // System components send most requests, so theirs are named only if the hang repeats.
+  return isSystemComponent(user) ? run() : tracer.heartbeat.during(name(), run);
 }
 
 function pathOf(rawPath: string, query: URLSearchParams): Readonly<RequestPath> {
@@ -349,7 +371,7 @@ function subRequestOptions(pipeline: Pipeline, whole: ApiRequest): RouteOptions 
     backend,
     handleSubRequest: (of, part) =>
       handleRequest(
-        { ...pipeline, backend: of, limits: unlimited },
+        { ...pipeline, backend: of, limits: unlimited, tracer: undefined },
         { ...part, remoteAddress: whole.remoteAddress },
       ),
   };

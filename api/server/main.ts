@@ -44,6 +44,7 @@ const readTokenSettings = addTokenFlags(command);
 const readLimits = addLimitFlags(command);
 const flags = command.parse().opts<ApiServerFlags>();
 
+const tracer = startHeartbeat(process.env);
 const primary = linkToPrimary(process.env);
 const logger = processLogger(primary ? 'apiserver-worker' : 'apiserver');
 
@@ -94,6 +95,7 @@ async function main(): Promise<void> {
     auditPolicy,
     capacities: limits.capacities,
     turns: new FairTurns(systemClock),
+    tracer,
     storage: limits.storage,
     primary,
   });
@@ -119,6 +121,7 @@ async function main(): Promise<void> {
     const own = {
       command: [process.execPath, ...process.execArgv, ...process.argv.slice(1)],
       env: process.env,
+      heartbeatFile: tracer?.heartbeat.file,
     };
     if (hasWorkers) server.startWorkers({ ...own, listener, processes: limits.processes });
   }
@@ -267,7 +270,6 @@ function stopOnSignal(stop: () => Promise<void>): void {
   }
 }
 
-startHeartbeat(process.env);
 collectWhenIdle();
 main().catch((error: unknown) => {
   logger.error({ err: error }, 'could not start');

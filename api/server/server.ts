@@ -11,6 +11,7 @@ import type { FairTurns } from '../../lib/fair-turns.ts';
 import { parseRanges } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
+import type { WorkTracer } from '../../lib/work-tracer.ts';
 import type { AnyKind } from '../kinds/define-kind.ts';
 import { names } from '../kinds/names.ts';
 import { formatSpread, spreadHeader } from '../kinds/nodes/agent-spread.ts';
@@ -114,6 +115,8 @@ export interface ApiServerOptions {
   capacities?: Capacities;
   /** Shares the server's time between tenants. If unset, each request is handled as soon as it arrives. */
   turns?: FairTurns;
+  /** Tells the supervisor which requests are in progress. */
+  tracer?: WorkTracer | undefined;
   /** The per-namespace limits on stored bytes and write rate. */
   storage?: StorageSettings;
   /** The keys that sign service account tokens. */
@@ -196,6 +199,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     dashboardSocket: options.dashboardSocket,
     version: versionInfo(),
     relay: primary?.relay,
+    tracer: options.tracer,
   };
   const listeners: Listener[] = [];
   const revocations = closeRevokedConnections(backend, listeners);

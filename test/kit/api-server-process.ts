@@ -110,7 +110,7 @@ export class ApiServerProcess {
   }
 }
 
-async function writePki(
+export async function writePki(
   directory: string,
   { authority, serving }: Pick<TestAuthority, 'authority' | 'serving'>,
 ): Promise<void> {

@@ -7,8 +7,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import type { Clock } from '../../../lib/clock.ts';
+import { readHeartbeat } from '../../../lib/heartbeat.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { exponentialDelayMs, Loop } from '../../../lib/loop.ts';
+import { apiServerHangLimits, hangDetails, observe, ProgressMonitor } from '../../../lib/progress-monitor.ts';
 import { asApiError } from '../../meta/api-error.ts';
 import type { Listener } from '../http/listener.ts';
 import { isOverloaded, type Load, loadMeter, ProcessCount, reportEveryMs } from './load.ts';
@@ -20,6 +22,8 @@ export interface WorkerSettings {
   command: readonly string[];
   env: NodeJS.ProcessEnv;
   listener: Listener;
+  /** Set under a supervisor. The workers' heartbeats are stored beside this one. */
+  heartbeatFile?: string | undefined;
   /** The number of processes, including the primary. If unset, it follows the load. */
   processes: number | undefined;
 }
@@ -34,6 +38,7 @@ interface WorkerPoolOptions extends WorkerSettings {
 interface Worker {
   child: ChildProcess;
   ended: Promise<unknown>;
+  progress: ProgressMonitor | undefined;
   /** Unset until the worker accepts connections. */
   load?: Load;
   silentIntervals: number;
@@ -49,6 +54,8 @@ const standardStreams = ['ignore', 'inherit', 'inherit', 'ipc'] as const;
 export class WorkerPool {
   readonly #options: WorkerPoolOptions;
   readonly #workers = new Set<Worker>();
+  /** The monitors of workers that have exited, which tell their successors why. */
+  readonly #freeMonitors: ProgressMonitor[] = [];
   readonly #count = new ProcessCount();
   readonly #measure = loadMeter();
   readonly #loop: Loop;
@@ -90,11 +97,7 @@ export class WorkerPool {
 
   #step(): void {
     this.publish();
-    for (const worker of this.#workers)
-      if (++worker.silentIntervals > maxSilence[worker.load ? 'running' : 'starting']) {
-        this.#options.logger.error({ worker: worker.child.pid }, 'killing a worker that does not respond');
-        worker.child.kill('SIGKILL');
-      }
+    for (const worker of this.#workers) this.#endHung(worker);
     const active = [...this.#workers].filter(({ isLeaving }) => !isLeaving);
     const own = this.#measure();
     const loads = [own, ...active.flatMap(({ load }) => load ?? [])];
@@ -102,6 +105,28 @@ export class WorkerPool {
     for (const worker of active)
       if (worker.load && isOverloaded(worker.load, loads)) send(worker, { type: 'shed' });
     if (active.every(({ load }) => load)) this.#resize(active, loads);
+  }
+
+  #endHung(worker: Worker): void {
+    const { child, progress, load } = worker;
+    const { clock, logger } = this.#options;
+    const seen = progress && observe(progress.file, child.pid ?? 0);
+    const isSilent = ++worker.silentIntervals > maxSilence[load ? 'running' : 'starting'];
+    if (!isSilent && !(seen && progress?.check(seen, clock.monotonicMs()))) return;
+    logger.error(
+      { worker: child.pid, ...(seen && hangDetails(seen)) },
+      'killing a worker that does not respond',
+    );
+    child.kill('SIGKILL');
+  }
+
+  #takeMonitor(): ProgressMonitor | undefined {
+    const { heartbeatFile } = this.#options;
+    if (heartbeatFile === undefined) return undefined;
+    return (
+      this.#freeMonitors.pop() ??
+      new ProgressMonitor(`${heartbeatFile}.${this.#workers.size}`, apiServerHangLimits)
+    );
   }
 
   #resize(active: readonly Worker[], loads: readonly Load[]): void {
@@ -123,18 +148,29 @@ export class WorkerPool {
   #spawn(): void {
     const { listener, command, env, logger, clock } = this.#options;
     const sockets = listener.descriptors();
+    const progress = this.#takeMonitor();
     const child = spawn('setpriv', ['--pdeathsig', 'KILL', ...command], {
       stdio: [...standardStreams, ...sockets],
-      env: { ...env, [socketsVariable]: sockets.map((_, at) => standardStreams.length + at).join() },
+      env: {
+        ...env,
+        ...progress?.launch(),
+        [socketsVariable]: sockets.map((_, at) => standardStreams.length + at).join(),
+      },
     });
     const ended = new Promise((resolve) => child.once('close', resolve));
-    const worker: Worker = { child, ended, silentIntervals: 0, isLeaving: false };
+    const worker: Worker = { child, ended, progress, silentIntervals: 0, isLeaving: false };
     const startMs = clock.monotonicMs();
     this.#workers.add(worker);
     child.on('error', (error) => logger.error({ err: error }, 'cannot start a worker'));
     child.on('message', (message: ToPrimary) => this.#receive(worker, message));
     child.once('close', (code, signal) => {
       this.#workers.delete(worker);
+      if (progress) this.#freeMonitors.push(progress);
+      progress?.exited(
+        readHeartbeat(progress.file, child.pid ?? 0),
+        signal ?? undefined,
+        clock.monotonicMs(),
+      );
       if (worker.isLeaving) return;
       logger.error({ worker: child.pid, code, signal }, 'a worker exited; its clients must reconnect');
       if (clock.monotonicMs() - startMs > restartBackoff.maxMs) this.#failures = 0;

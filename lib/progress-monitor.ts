@@ -12,8 +12,8 @@ import {
   heartbeatVariable,
   readHeartbeat,
   removeHeartbeat,
-} from '../lib/heartbeat.ts';
-import { mainThreadStatSync, msPerTick, type ProcStat } from '../lib/proc-stat.ts';
+} from './heartbeat.ts';
+import { mainThreadStatSync, msPerTick, type ProcStat } from './proc-stat.ts';
 
 export interface HangLimits {
   /** How much CPU time the main thread may use between two heartbeats. */
@@ -23,6 +23,8 @@ export interface HangLimits {
 }
 
 export const defaultHangLimits: HangLimits = { cpuMs: 20_000, asleepMs: 60_000 };
+/** Leaves half of 30 s for the supervisor's first look and for the start of the next process. */
+export const apiServerHangLimits: HangLimits = { cpuMs: 15_000, asleepMs: 15_000 };
 
 /** The most time that counts between two observations. A longer gap means that the whole machine was paused. */
 const maxStepMs = 5000;
@@ -56,6 +58,11 @@ interface Stall {
 export function observe(file: string, pid: number): Observation {
   const heartbeat = readHeartbeat(file, pid);
   return { heartbeat, mainThread: heartbeat && mainThreadStatSync(pid) };
+}
+
+/** Returns the log fields that say what a hung process was doing. */
+export function hangDetails({ heartbeat }: Observation): object {
+  return { culprit: heartbeat?.work?.id, requests: heartbeat?.requests };
 }
 
 export class ProgressMonitor {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { defaultHangLimits, ProgressMonitor } from '../../cluster/progress-monitor.ts';
+import { apiServerHangLimits, defaultHangLimits, ProgressMonitor } from '../../lib/progress-monitor.ts';
 
 const work = { id: 'workflow' };
 let monitor: ProgressMonitor;
@@ -43,6 +43,12 @@ describe('a process hangs', () => {
 
   it('after a minute asleep without a heartbeat', () => {
     expect(secondsUntilHung({ state: 'S', cpuMs: 0 })).toBe(60);
+  });
+
+  it('after 15 s if it is an API server, unless it only waits for the CPU', () => {
+    monitor = new ProgressMonitor('/nowhere/heartbeat', apiServerHangLimits);
+    expect(secondsUntilHung({ state: 'R', cpuMs: 0 })).toBeUndefined();
+    expect(secondsUntilHung(spinning)).toBe(15);
   });
 
   it('later each time if restarts find no culprit', () => {
