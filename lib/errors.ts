@@ -28,6 +28,14 @@ export function undefinedIfCode(...codes: string[]): (error: unknown) => undefin
   };
 }
 
+/** Returns a `catch` handler that gives `fallback` if a path does not exist, or for one of the further codes. */
+export function ifMissing<T>(fallback: T, ...codes: string[]): (error: unknown) => T {
+  return (error) => {
+    if (!hasCode(error, 'ENOENT', 'ENOTDIR', ...codes)) throw error;
+    return fallback;
+  };
+}
+
 /** Returns the result of a synchronous function, or undefined if the function throws. */
 export function tryOrUndefined<T>(compute: () => T): T | undefined {
   try {

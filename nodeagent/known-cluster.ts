@@ -11,6 +11,7 @@ import { systemNamespace } from '../api/kinds/names.ts';
 import { Namespace } from '../api/kinds/resources.ts';
 import { ApiError, undefinedIf } from '../api/meta/api-error.ts';
 import type { Client } from '../client/client.ts';
+import { ifMissing } from '../lib/errors.ts';
 
 export class KnownCluster {
   readonly #client: Pick<Client, 'get'>;
@@ -28,7 +29,7 @@ export class KnownCluster {
    */
   async confirm(hasTasks: boolean): Promise<void> {
     const uid = await this.#uid();
-    const known = await readFile(this.#file, 'utf8').catch(() => '');
+    const known = await readFile(this.#file, 'utf8').catch(ifMissing(''));
     if (uid === undefined || known.trim() === uid) return;
     if (known !== '' && hasTasks)
       throw new ApiError(

@@ -14,6 +14,7 @@ import { ApiError } from '../api/meta/api-error.ts';
 import { type HttpServer, queryOf } from '../client/transport/http-server.ts';
 import { firstErrors, isDiskFull, tarEnvironment } from '../lib/archive/tar-failure.ts';
 import { enginesIn } from '../lib/engines.ts';
+import { ifMissing } from '../lib/errors.ts';
 import { outputTo } from '../lib/output-to.ts';
 import { runCommand } from './command.ts';
 
@@ -49,7 +50,7 @@ export class ReleaseRequests {
 
   serve(server: HttpServer): void {
     server.get('/release', async (_request, reply) => {
-      const outcome = await readFile(outcomeFile(this.#data()), 'utf8').catch(() => '{}');
+      const outcome = await readFile(outcomeFile(this.#data()), 'utf8').catch(ifMissing('{}'));
       return reply.type('application/json').send(outcome);
     });
     server.put('/release', async (request) => {

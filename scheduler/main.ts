@@ -15,6 +15,7 @@ import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
 import { Quarantine } from '../client/quarantine/quarantine.ts';
 import { multiplexed } from '../client/transport/multiplexed-transport.ts';
+import { undefinedIfCode } from '../lib/errors.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
 import { startHeartbeat } from '../lib/work-tracer.ts';
@@ -84,7 +85,9 @@ async function main(): Promise<void> {
  * stops the recording but not the scheduler.
  */
 async function openRecording(file: string, logger: Logger): Promise<WriteStream> {
-  await rename(file, `${file}.old`).catch(() => {});
+  await rename(file, `${file}.old`)
+    .catch(undefinedIfCode('ENOENT'))
+    .catch((err: unknown) => logger.warn({ err }, 'cannot keep the previous recording'));
   const stream = createWriteStream(file);
   stream.on('error', (error) =>
     logger.error(

@@ -1,5 +1,5 @@
 /** `gantry diff`: shows what applying manifests would change, or what has changed since a past time. */
-import { ApiError } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
 import { lineDiff } from '../../lib/terminal/line-diff.ts';
 import { printable } from '../../lib/terminal/output.ts';
@@ -147,7 +147,7 @@ async function changedObjects(
   }
   const found = await Promise.all(
     [...changed].map(async ([kind, keys]) => {
-      const resource = await session.discovery.one(kind).catch(() => undefined);
+      const resource = await session.discovery.one(kind).catch(undefinedIfNotFound);
       return resource ? [{ resource, keys }] : [];
     }),
   );

@@ -9,6 +9,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { readBody } from '../../api/meta/bounded-body.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -205,6 +206,6 @@ async function requestJson(
 }
 
 async function requireFile(archive: string): Promise<void> {
-  const found = await stat(archive).catch(() => undefined);
+  const found = await stat(archive).catch(ifMissing(undefined));
   if (!found?.isFile()) throw new ApiError('NotFound', `${archive} is not a file`);
 }

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { chown, mkdir, readFile, realpath, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { ifMissing } from '../../lib/errors.ts';
 import { renameOver } from '../../lib/platform.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import { withFileLock } from './file-lock.ts';
@@ -11,12 +12,12 @@ import { withFileLock } from './file-lock.ts';
  * text (empty if the file is missing) and returns the new text, or undefined to leave the file unchanged.
  */
 export async function changeFile(path: string, change: (text: string) => string | undefined): Promise<void> {
-  const target = await realpath(path).catch(() => path);
+  const target = await realpath(path).catch(ifMissing(path));
   await mkdir(dirname(target), { recursive: true, mode: 0o700 });
   await withFileLock(target, async () => {
     const text = change(await readFile(target).then(decodeText, emptyWhenMissing));
     if (text === undefined) return;
-    const before = await stat(target).catch(() => undefined);
+    const before = await stat(target).catch(ifMissing(undefined));
     await replaceFile(target, text, before ? before.mode & 0o777 : 0o600, before);
   });
 }

@@ -30,6 +30,7 @@ import type { Client } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { crossSign } from '../../controllers/access/certificate-signer/signing.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { readPolledFile } from '../../lib/polled-file.ts';
@@ -185,7 +186,7 @@ async function switchAuthority(
   const current = await readKeyPair(signingCaPath(home.pki, server));
   if (isTrustedBy(current.certPem, root)) return;
   const issued = authorities[address];
-  const keyPem = await readFile(nextKeyIn(home), 'utf8').catch(() => undefined);
+  const keyPem = await readFile(nextKeyIn(home), 'utf8').catch(ifMissing(undefined));
   if (!issued || !keyPem || !readCertificate(issued).checkPrivateKey(createPrivateKey(keyPem)))
     throw new ApiError(
       'Conflict',

@@ -3,12 +3,13 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
+import { ifMissing } from '../../lib/errors.ts';
 import { isInRange, parseRange } from '../../lib/ip-address.ts';
 import { parseIpv6Routes, parseRoutes } from '../../nodeagent/network/service-route.ts';
 import type { MachineFacts } from './plan-machine.ts';
 
 export async function machineFacts(): Promise<MachineFacts> {
-  const read = (file: string) => readFile(`/proc/net/${file}`, 'utf8').catch(() => '');
+  const read = (file: string) => readFile(`/proc/net/${file}`, 'utf8').catch(ifMissing(''));
   const routes = { IPv4: parseRoutes(await read('route')), IPv6: parseIpv6Routes(await read('ipv6_route')) };
   const addresses = (['IPv4', 'IPv6'] as const).flatMap((name) => {
     const defaultDevices = routes[name].filter(({ bits }) => bits === 0).map(({ device }) => device);

@@ -23,6 +23,7 @@ import { chmod, mkdir, readdir } from 'node:fs/promises';
 import { dirname, join, posix } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import type { ApiServerSettings } from '../api-server-settings.ts';
 import { type ClusterNames, clusterNames } from '../cluster-names.ts';
 import { agentComponentName, type SupervisedHome } from '../component.ts';
@@ -255,7 +256,7 @@ export function refuseOtherUser({ name }: ClusterHome, record: ClusterRecord | u
 
 /** Returns the names of the local clusters in `gantryHome`. */
 export async function localClusters(gantryHome: string): Promise<string[]> {
-  const entries = await readdir(gantryHome).catch(() => []);
+  const entries = await readdir(gantryHome).catch(ifMissing([], 'EACCES'));
   return entries.filter((entry) => existsSync(join(gantryHome, entry, 'cluster.json')));
 }
 

@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { firstErrors, isDiskFull, tarEnvironment } from '../../lib/archive/tar-failure.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import type { Output } from '../output.ts';
 import { fullTemporaryDirectory } from './pack-release.ts';
 
@@ -29,7 +30,7 @@ export async function withRelease<T>(
   output: Pick<Output, 'err'>,
   body: (release: Release) => Promise<T>,
 ): Promise<T> {
-  const found = await stat(path).catch(() => undefined);
+  const found = await stat(path).catch(ifMissing(undefined));
   if (!found) throw new ApiError('BadRequest', `--to ${path}: there is no such file or directory`);
   if (found.isDirectory()) return body(await buildIn(resolve(path), output));
   const scratch = await mkdtemp(join(tmpdir(), 'gantry-release-'));

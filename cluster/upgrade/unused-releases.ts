@@ -1,6 +1,7 @@
 /** Deletes the releases on this machine that nothing needs any more. */
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../lib/errors.ts';
 
 /**
  * Deletes the subdirectories of `directory`, except those that are or contain a path in `needed`, and those that a
@@ -17,10 +18,12 @@ export async function removeUnusedReleases(
       .map(({ name }) => name)
       .filter((name) => !needed.some((path) => `${path}/`.startsWith(join(directory, name, '/')))),
   );
-  for (const pid of await readdir('/proc').catch(() => [])) {
+  for (const pid of await readdir('/proc').catch(ifMissing([]))) {
     if (unused.size === 0) return;
     if (!/^\d+$/.test(pid)) continue;
-    const mounts = await readFile(`/proc/${pid}/mountinfo`, 'utf8').catch(() => '');
+    const mounts = await readFile(`/proc/${pid}/mountinfo`, 'utf8').catch(
+      ifMissing('', 'ESRCH', 'EINVAL', 'EACCES', 'EPERM'),
+    );
     for (const name of unused) if (mounts.includes(`/${name}/dist`)) unused.delete(name);
   }
   for (const name of unused) await rm(join(directory, name), { recursive: true });

@@ -8,7 +8,7 @@ import { lstat, mkdir, open, rm, symlink } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { undefinedIfCode } from '../errors.ts';
+import { ifMissing, undefinedIfCode } from '../errors.ts';
 import { ignoresCase, isValidFileName, isWindows } from '../platform.ts';
 import { type ArchiveEntry, ArchiveError } from './entry.ts';
 import { readTar } from './tar-reader.ts';
@@ -160,7 +160,7 @@ function pointsOutside(linkPath: string, path: string): boolean {
 }
 
 async function removeOld(target: string): Promise<void> {
-  const old = await lstat(target).catch(() => undefined);
+  const old = await lstat(target).catch(ifMissing(undefined));
   if (old?.isDirectory()) throw new ArchiveError(`${target} is a directory`);
   if (old) await rm(target);
 }

@@ -7,6 +7,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import { poll } from '../../lib/poll.ts';
 
 /**
@@ -94,7 +95,9 @@ export function hasSwapAccounting(root = '/sys/fs/cgroup'): boolean {
  * removed.
  */
 export async function groupTree(directory: string): Promise<string[]> {
-  const entries = await readdir(directory, { withFileTypes: true }).catch(() => undefined);
+  const entries = await readdir(directory, { withFileTypes: true }).catch(
+    ifMissing(undefined, 'ENODEV', 'EACCES'),
+  );
   if (!entries) return [];
   const children = entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(directory, name));
   return [...(await Promise.all(children.map(groupTree))).flat(), directory];
@@ -103,7 +106,7 @@ export async function groupTree(directory: string): Promise<string[]> {
 export async function processesIn(directory: string): Promise<number[]> {
   const lists = await Promise.all(
     (await groupTree(directory)).map((group) =>
-      readFile(join(group, 'cgroup.procs'), 'utf8').catch(() => ''),
+      readFile(join(group, 'cgroup.procs'), 'utf8').catch(ifMissing('', 'ENODEV', 'EACCES', 'ENOTSUP')),
     ),
   );
   return lists.flatMap((text) => text.split('\n').filter(Boolean).map(Number));

@@ -3,6 +3,8 @@
  * API server that the task may run on this node. Before every start, it registers the task with the guard, a
  * separate process that kills the task if the node's lease expires.
  */
+
+import { messageOf } from '../../lib/errors.ts';
 import { isAtMostOnce } from '../fence/fence.ts';
 import { taskCgroup } from './cgroup.ts';
 import type { Postponement, StartHook } from './hook.ts';
@@ -23,10 +25,10 @@ export const fenceHook: StartHook = async ({ node, record, nowMs }) => {
       nowMs(),
     );
   if (!record.isClaimed) {
-    const isOurs = await fence.claim(record.task).catch(() => false);
-    if (!isOurs)
+    const claimed = await fence.claim(record.task).catch(messageOf);
+    if (claimed !== true)
       return notNow(
-        'the task has runPolicy AtMostOnce, so it cannot start until the control plane confirms that this node may run it',
+        `the task has runPolicy AtMostOnce, so it cannot start until the control plane confirms that this node may run it${claimed ? `: ${claimed}` : ''}`,
         nowMs(),
       );
     record.isClaimed = true;

@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { ifMissing, tryOrUndefined } from '../../lib/errors.ts';
 import { runStartCommand } from '../start-command.ts';
 import { timeoutFor } from './disk-space.ts';
 
@@ -43,9 +44,7 @@ export async function publishDirectory(
 
 /** Reads a JSON file. Returns undefined if it is missing or invalid. */
 export async function readJson<T>(path: string): Promise<T | undefined> {
-  try {
-    return JSON.parse(await readFile(path, 'utf8'));
-  } catch {
-    return undefined;
-  }
+  // Other errors must not look like a damaged file, because callers then delete the image.
+  const text = await readFile(path, 'utf8').catch(ifMissing(''));
+  return tryOrUndefined(() => JSON.parse(text));
 }

@@ -8,6 +8,7 @@
 import { randomUUID } from 'node:crypto';
 import { appendFile, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../lib/errors.ts';
 import { blobPath, blobsOf, readMeta } from './image-store.ts';
 import { layersDirectory } from './layers/layer-store.ts';
 
@@ -35,7 +36,8 @@ export async function removeUnusedBlobs(directory: string, digests: readonly str
   // Check again and move needed blobs back. Since the first check, a pull may have pinned a blob and found it present.
   const neededNow = await neededBlobs(directory);
   for (const [digest, trash] of moved)
-    if (neededNow.has(digest)) await rename(trash, pathOf(directory, digest)).catch(() => {});
+    if (neededNow.has(digest))
+      await rename(trash, pathOf(directory, digest)).catch(ifMissing(undefined, 'ENOTEMPTY', 'EEXIST'));
   for (const trash of moved.values()) await rm(trash, { recursive: true, force: true });
 }
 
@@ -49,9 +51,9 @@ function pathOf(directory: string, part: string): string {
 }
 
 async function neededBlobs(directory: string): Promise<Set<string>> {
-  const namesIn = (part: string): Promise<string[]> => readdir(join(directory, part)).catch(() => []);
+  const namesIn = (part: string): Promise<string[]> => readdir(join(directory, part)).catch(ifMissing([]));
   const pinsIn = async (name: string): Promise<string[]> =>
-    (await readFile(join(directory, 'tmp', name, pinFile), 'utf8').catch(() => '')).split('\n');
+    (await readFile(join(directory, 'tmp', name, pinFile), 'utf8').catch(ifMissing(''))).split('\n');
   // Pins are read first, because a pull stores its image before it drops its pins.
   const pinned = await Promise.all((await namesIn('tmp')).map(pinsIn));
   const stored = await Promise.all(

@@ -11,7 +11,7 @@
 import { randomUUID } from 'node:crypto';
 import { lstat, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hasCode } from '../../lib/errors.ts';
+import { hasCode, ifMissing } from '../../lib/errors.ts';
 import { readPreloaded } from './archives/preload.ts';
 import { downloadRecords } from './blob-access.ts';
 import { partsOf, removeUnusedBlobs } from './blob-removal.ts';
@@ -68,7 +68,9 @@ export async function collectImages(directory: string, collection: ImageGcOption
 
 /** Returns the digests of all images, least recently used first. */
 async function byLastUse(directory: string): Promise<string[]> {
-  const digests = (await readdir(join(directory, 'images')).catch(() => [])).map((hex) => `sha256:${hex}`);
+  const digests = (await readdir(join(directory, 'images')).catch(ifMissing([]))).map(
+    (hex) => `sha256:${hex}`,
+  );
   const used = await Promise.all(
     digests.map(async (digest) => ({ digest, atMs: await usedAtMs(directory, digest) })),
   );
@@ -84,7 +86,7 @@ async function isUsed(
   if (!removesLoaded && (await isLoaded(directory, digest))) return true;
   // An image is in use if its directory appears in /proc/self/mountinfo. That file lists both the lower
   // directories of overlay mounts and the sources of idmapped mounts. An overlay of layers has it as its name.
-  const mounts = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '');
+  const mounts = await readFile('/proc/self/mountinfo', 'utf8').catch(ifMissing(''));
   if (mounts.includes(`${imageDirectory('/', digest)}/`)) return true;
   const preloaded = Object.values(await readPreloaded(directory)).flat();
   return preloaded.includes(digest) || (await inUse()).has(digest);
@@ -98,7 +100,7 @@ async function isLoaded(directory: string, digest: string): Promise<boolean> {
 
 /** Returns when the image was last used, which is stored as the mtime of its meta.json. */
 async function usedAtMs(directory: string, digest: string): Promise<number> {
-  const found = await stat(join(imageDirectory(directory, digest), 'meta.json')).catch(() => undefined);
+  const found = await stat(join(imageDirectory(directory, digest), 'meta.json')).catch(ifMissing(undefined));
   return found?.mtimeMs ?? 0;
 }
 

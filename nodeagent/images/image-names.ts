@@ -8,6 +8,7 @@
  */
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../lib/errors.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import { writeStoreFile } from './atomic-file.ts';
 
@@ -48,7 +49,7 @@ export async function removeName(directory: string, name: string): Promise<void>
 
 /** Returns all image names on the node, each with the image it refers to. */
 export async function readNames(directory: string): Promise<Map<string, NamedImage>> {
-  const files = await readdir(join(directory, 'names')).catch(() => []);
+  const files = await readdir(join(directory, 'names')).catch(ifMissing([]));
   const entries = await Promise.all(files.map((file) => readEntry(directory, file)));
   return new Map(entries.flatMap((each) => (each ? [[each.name, each.image]] : [])));
 }
@@ -57,7 +58,9 @@ async function readEntry(
   directory: string,
   file: string,
 ): Promise<{ name: string; image: NamedImage } | undefined> {
-  const text = await readFile(join(directory, 'names', file), 'utf8').catch(() => '');
+  const text = await readFile(join(directory, 'names', file), 'utf8').catch(
+    ifMissing('', 'EISDIR', 'ENAMETOOLONG'),
+  );
   const [, digest, pulled, longName] = entry.exec(text) ?? [];
   if (digest === undefined) return undefined;
   return {

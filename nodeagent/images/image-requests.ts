@@ -28,6 +28,7 @@ import {
   sendAll,
 } from '../../client/transport/http-server.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { exportImage } from './archives/image-export.ts';
 import { type LoadOptions, loadImage } from './archives/image-load.ts';
@@ -169,7 +170,7 @@ function counted({ headers }: IncomingMessage, { report = silentReport }: LoadOp
  */
 async function storeId(directory: string): Promise<string> {
   const path = join(directory, 'store-id');
-  const known = await readFile(path, 'utf8').catch(() => undefined);
+  const known = await readFile(path, 'utf8').catch(ifMissing(undefined));
   if (known !== undefined) return known;
   await writeStoreFile(directory, path, randomUUID());
   return readFile(path, 'utf8');

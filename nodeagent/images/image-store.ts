@@ -16,6 +16,7 @@ import { mkdir, readdir, readFile, rename, rm, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDigest } from '../../api/kinds/tasks/image-digest.ts';
 import { formatReference, type ImageName, parseReference } from '../../api/kinds/tasks/image-reference.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import { addToGroup } from '../../lib/group-by.ts';
 import { readJson, writeStoreFile } from './atomic-file.ts';
 import type { ImageConfig } from './image-config.ts';
@@ -154,7 +155,7 @@ export function blobPath(directory: string, digest: string): string {
  * Returns the digests of an image's blobs: its manifest (original and OCI form), configuration and layers.
  */
 export async function blobsOf(directory: string, digest: string): Promise<string[]> {
-  const bytes = await readFile(blobPath(directory, digest)).catch(() => undefined);
+  const bytes = await readFile(blobPath(directory, digest)).catch(ifMissing(undefined));
   if (!bytes) return [];
   try {
     const { config, layers } = parseManifest(bytes);

@@ -5,6 +5,7 @@
  */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../lib/errors.ts';
 
 /** The maximum number of log files for one run of a container. */
 export const maxLogFiles = 5;
@@ -33,7 +34,7 @@ export interface LogPaths {
 
 export function logPaths(logDirectory: string, uid: string, container: string): LogPaths {
   const directory = join(logDirectory, uid, container);
-  const allNames = (): Promise<string[]> => readdir(directory).catch(() => []);
+  const allNames = (): Promise<string[]> => readdir(directory).catch(ifMissing([]));
   const files = async (): Promise<{ start: number; age: number; path: string }[]> => {
     return (await allNames()).flatMap((name) => {
       const [, start, age = '0'] = /^(\d+)\.log(?:\.(\d+))?$/.exec(name) ?? [];

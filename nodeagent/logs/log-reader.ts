@@ -6,6 +6,7 @@
  */
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import { LogChanges } from './log-changes.ts';
 import { rotatedPaths } from './log-files.ts';
 import { type LogEntry, type LogFormat, LogLines, LogPrinter } from './log-lines.ts';
@@ -184,7 +185,7 @@ export interface OpenLog {
 }
 
 async function openLog(path: string): Promise<OpenLog | undefined> {
-  const handle = await open(path, 'r').catch(() => undefined);
+  const handle = await open(path, 'r').catch(ifMissing(undefined));
   return handle && { handle, atBytes: 0 };
 }
 
@@ -226,7 +227,7 @@ async function successorOf({ handle }: OpenLog, path: string): Promise<string | 
   const { ino, mtimeMs } = await handle.stat();
   const newer: { name: string; timeMs: number }[] = [];
   for (const name of [path, ...rotatedPaths(path)]) {
-    const found = await stat(name).catch(() => undefined);
+    const found = await stat(name).catch(ifMissing(undefined));
     if (found?.ino === ino) return newer.at(-1)?.name;
     if (found) newer.push({ name, timeMs: Math.trunc(found.mtimeMs) });
   }

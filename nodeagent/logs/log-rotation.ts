@@ -6,6 +6,7 @@
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, readSync, writeSync } from 'node:fs';
 import { copyFile, rename, rm, stat } from 'node:fs/promises';
+import { ifMissing } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Runtime } from '../runtime/runtime.ts';
@@ -66,7 +67,7 @@ async function keepSmall(
   cid: string,
   path: string,
 ): Promise<void> {
-  const size = (await stat(path).catch(() => undefined))?.size;
+  const size = (await stat(path).catch(ifMissing(undefined)))?.size;
   // If the log file is missing, an earlier rotation was interrupted after it renamed the file. Finish that
   // rotation by reopening the log.
   if (size === undefined && runtime.logRotation === 'reopen') await runtime.reopenLog(cid);
@@ -96,7 +97,7 @@ export async function rotateLog(runtime: Runtime, cid: string, path: string): Pr
 async function ageLogs(path: string): Promise<void> {
   await rm(`${path}.${maxLogFiles - 1}`, { force: true });
   for (let age = maxLogFiles - 2; age >= 1; age--)
-    await rename(`${path}.${age}`, `${path}.${age + 1}`).catch(() => {});
+    await rename(`${path}.${age}`, `${path}.${age + 1}`).catch(ifMissing(undefined));
 }
 
 /**

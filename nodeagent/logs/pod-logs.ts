@@ -24,7 +24,7 @@ import {
 } from 'node:fs';
 import { cp, readdir, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { hasCode } from '../../lib/errors.ts';
+import { hasCode, ifMissing } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import type { TaskRecord } from '../task/task-record.ts';
@@ -121,7 +121,7 @@ export class PodLogs {
 
 /** Moves the logs of all tasks but those in `except` out of /var/log, into the log directory. */
 export async function withdrawLogs(logDirectory: string, except = new Set<string>()): Promise<void> {
-  for (const uid of await readdir(logDirectory).catch(() => [])) {
+  for (const uid of await readdir(logDirectory).catch(ifMissing([]))) {
     const own = join(logDirectory, uid);
     const shown = except.has(uid) ? undefined : linkTarget(own);
     if (shown !== undefined) await moveBack(own, shown);

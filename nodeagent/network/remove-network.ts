@@ -4,6 +4,7 @@
  */
 import { readFile, readlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../lib/errors.ts';
 import { tryCommand } from '../command.ts';
 import { removeFirewallRules } from './firewall/host-firewall.ts';
 import { syntaxByFamily } from './ip-family.ts';
@@ -34,7 +35,7 @@ export async function claimNetwork(runDirectory: string): Promise<void> {
  * local cluster, where each agent's network namespace is deleted as a whole and needs no cleanup.
  */
 export async function removeNodeNetwork(runDirectory: string): Promise<void> {
-  const claimed = await readFile(claimIn(runDirectory), 'utf8').catch(() => undefined);
+  const claimed = await readFile(claimIn(runDirectory), 'utf8').catch(ifMissing(undefined));
   if (claimed === undefined || claimed !== (await readlink(ownNetwork))) return;
   await new TaskNetworks({ runDirectory, subnets: () => [] }).removeStrays(new Set());
   await removeTaskBridge();

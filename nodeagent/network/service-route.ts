@@ -6,6 +6,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
+import { ifMissing } from '../../lib/errors.ts';
 import { addressText, isInRange, parseRange } from '../../lib/ip-address.ts';
 import { runStartCommand, tryStartCommand } from '../start-command.ts';
 import { familySyntax, syntaxByFamily } from './ip-family.ts';
@@ -80,7 +81,7 @@ async function routesWithin(range: string): Promise<Route[]> {
   const routes =
     familySyntax(range).family === 4
       ? parseRoutes(await readFile('/proc/net/route', 'utf8'))
-      : parseIpv6Routes(await readFile('/proc/net/ipv6_route', 'utf8').catch(() => ''));
+      : parseIpv6Routes(await readFile('/proc/net/ipv6_route', 'utf8').catch(ifMissing('')));
   return routes.filter(
     ({ device, destination, bits }) =>
       device !== '*' && bits >= bitsOf(range) && isInRange(parseRange(range), destination),

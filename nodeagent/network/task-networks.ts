@@ -18,6 +18,7 @@ import type { NetworkRates } from '../../api/kinds/tasks/bandwidth.ts';
 import type { ContainerPort } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { allDone } from '../../lib/all-done.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Family } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
@@ -266,7 +267,7 @@ export class TaskNetworks {
   /** Releases the task's IP address and removes its rules and namespace. Idempotent. */
   async remove(uid: string): Promise<void> {
     const path = join(this.#directory, uid);
-    const names = await readdir(this.#directory).catch(() => []);
+    const names = await readdir(this.#directory).catch(ifMissing([]));
     if (!names.some((name) => name.startsWith(uid))) return;
     const known = await this.#attachment(uid);
     if (!known?.offline) await this.#detach(uid, known);
@@ -293,7 +294,7 @@ export class TaskNetworks {
    * cannot be removed, the others are still removed.
    */
   async removeStrays(known: Pick<ReadonlySet<string>, 'has'>): Promise<void> {
-    const names = await readdir(this.#directory).catch(() => []);
+    const names = await readdir(this.#directory).catch(ifMissing([]));
     const uids = [...new Set(names.map((name) => name.replace(/\..*$/, '')))];
     const strays = uids.filter((uid) => !known.has(uid));
     await allDone(strays.map((uid) => this.#checks.run(() => this.remove(uid))));
@@ -334,7 +335,7 @@ export async function restoreAddresses({ path }: NetworkNamespace): Promise<void
 /** Returns the veth pairs of all tasks whose network setup is complete. */
 export async function taskLinks(runDirectory: string): Promise<TaskLink[]> {
   const directory = networkDirectory(runDirectory);
-  const files = (await readdir(directory).catch(() => [])).filter((name) => name.endsWith('.json'));
+  const files = (await readdir(directory).catch(ifMissing([]))).filter((name) => name.endsWith('.json'));
   const attachments = await Promise.all(files.map((name) => readAttachment(join(directory, name))));
   return attachments.flatMap((attachment) => linksOf(attachment?.result ?? {}));
 }
@@ -387,7 +388,7 @@ function namespaceSysctls(families: readonly Family[]): string[] {
  */
 export async function unmountTaskNetworks(runDirectory: string): Promise<void> {
   const directory = networkDirectory(runDirectory);
-  for (const name of await readdir(directory).catch(() => [])) await unmount(join(directory, name));
+  for (const name of await readdir(directory).catch(ifMissing([]))) await unmount(join(directory, name));
 }
 
 function callOf(command: CniCall['command'], uid: string, netns: string): CniCall {

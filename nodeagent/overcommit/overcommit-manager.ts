@@ -144,7 +144,9 @@ export class OvercommitManager {
 
   async stop(): Promise<void> {
     await Promise.all([this.#watch.stop(), this.#saving.stop()]);
-    await this.#save().catch(() => {});
+    await this.#save().catch((err: unknown) =>
+      this.#options.logger.warn({ err }, 'failed to save the usage history'),
+    );
   }
 
   /**

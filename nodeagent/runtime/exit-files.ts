@@ -10,6 +10,7 @@ import { type FSWatcher, readFileSync, statSync } from 'node:fs';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { ifMissing, undefinedIfCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { watchDirectory } from '../watch-directory.ts';
@@ -53,7 +54,7 @@ export class ExitFiles {
   }
 
   async list(): Promise<string[]> {
-    const names = await readdir(this.directory).catch(() => []);
+    const names = await readdir(this.directory).catch(ifMissing([]));
     return names.filter((name) => !name.includes('.'));
   }
 
@@ -78,7 +79,9 @@ export class ExitFiles {
    * container was unable to write the file. Never overwrites an existing file.
    */
   async write(cid: string, exitCode: number): Promise<void> {
-    await writeFile(join(this.directory, cid), `${exitCode}`, { flag: 'wx' }).catch(() => {});
+    await writeFile(join(this.directory, cid), `${exitCode}`, { flag: 'wx' })
+      .catch(undefinedIfCode('EEXIST'))
+      .catch((err: unknown) => this.#logger.warn({ err }, 'failed to record an exit code'));
   }
 
   async remove(cid: string): Promise<void> {

@@ -14,6 +14,7 @@ import { access, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promise
 import { dirname, join } from 'node:path';
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { poll } from '../../lib/poll.ts';
 import { succeeds } from '../../lib/succeeds.ts';
@@ -198,7 +199,7 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   async list(): Promise<string[]> {
-    const known = await readdir(this.#directory()).catch(() => []);
+    const known = await readdir(this.#directory()).catch(ifMissing([]));
     return [...new Set([...known, ...(await this.#exits.list())])];
   }
 
@@ -249,7 +250,7 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   async #identity(cid: string): Promise<ProcessId | undefined> {
-    const text = await readFile(join(this.#directory(cid), 'process.json'), 'utf8').catch(() => '');
+    const text = await readFile(join(this.#directory(cid), 'process.json'), 'utf8').catch(ifMissing(''));
     return text === '' ? undefined : JSON.parse(text);
   }
 

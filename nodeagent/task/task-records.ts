@@ -8,6 +8,7 @@
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { TaskRecord } from './task-record.ts';
 
@@ -21,7 +22,7 @@ export class TaskRecords {
   }
 
   async load(): Promise<TaskRecord[]> {
-    const uids = await readdir(this.#directory).catch(() => []);
+    const uids = await readdir(this.#directory).catch(ifMissing([]));
     const records = await Promise.all(uids.map((uid) => this.#read(uid)));
     return records.filter((record) => record !== undefined);
   }

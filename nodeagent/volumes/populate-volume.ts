@@ -20,7 +20,7 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hasCode } from '../../lib/errors.ts';
+import { hasCode, ifMissing } from '../../lib/errors.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { applyFsGroup } from './volume-group.ts';
 
@@ -42,7 +42,7 @@ export async function populateVolume(
   from: string,
   options: PopulateOptions = {},
 ): Promise<void> {
-  const stats = await lstat(from).catch(() => undefined);
+  const stats = await lstat(from).catch(ifMissing(undefined));
   if (!stats?.isDirectory()) return;
   await inDirectory(volume, async (root) => {
     const { dev, ino } = await root.stat();

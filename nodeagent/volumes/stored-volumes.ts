@@ -12,7 +12,7 @@ import { basename, dirname, join } from 'node:path';
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { storePrefix } from '../../api/kinds/storage/shared-storage.ts';
 import { holdsSnapshot } from '../../api/kinds/storage/volume-names.ts';
-import { hasCode } from '../../lib/errors.ts';
+import { hasCode, undefinedIfCode } from '../../lib/errors.ts';
 import { dataOfImage, hasImage, imageFileOf, imageSuffix, withImage } from './volume-image.ts';
 
 export interface StoredVolume {
@@ -121,7 +121,7 @@ export async function isEmpty(path: string, { ifMissing }: { ifMissing: boolean 
 
 /** Reports whether a user has replaced the volume with a link. Such a link may lead to a disk that is not mounted. */
 async function isForeignLink(path: string): Promise<boolean> {
-  const target = await readlink(path).catch(() => undefined);
+  const target = await readlink(path).catch(undefinedIfCode('ENOENT', 'EINVAL'));
   return target !== undefined && target !== dataOfImage(basename(path));
 }
 

@@ -6,6 +6,7 @@
 import { readdir, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { allDone } from '../../lib/all-done.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints, withRealParent } from '../mounts.ts';
 import { runStartCommand, tryStartCommand } from '../start-command.ts';
@@ -132,7 +133,7 @@ export async function removeStrayDirectories(
   volumeDirectory: string,
   known: Pick<ReadonlySet<string>, 'has'>,
 ): Promise<void> {
-  const uids = await readdir(volumeDirectory).catch(() => []);
+  const uids = await readdir(volumeDirectory).catch(ifMissing([]));
   const strays = uids.filter((uid) => !known.has(uid));
   await allDone(strays.map((uid) => removeTaskDirectory(join(volumeDirectory, uid))));
 }

@@ -9,7 +9,7 @@
  */
 import { mkdir, readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { hasCode } from '../../lib/errors.ts';
+import { hasCode, ifMissing } from '../../lib/errors.ts';
 import type { VolumeUse } from './mounter.ts';
 import { unmountAt } from './task-directory.ts';
 
@@ -63,8 +63,5 @@ export async function removeMountPoints(rootDirectory: string): Promise<void> {
 }
 
 function entriesOf(directory: string): Promise<string[]> {
-  return readdir(directory).catch((error: unknown) => {
-    if (hasCode(error, 'ENOENT')) return [];
-    throw error;
-  });
+  return readdir(directory).catch(ifMissing([]));
 }

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { messageOf } from '../../lib/errors.ts';
+import { ifMissing, messageOf } from '../../lib/errors.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import { type IgnoreRule, parseDockerignore } from './dockerignore.ts';
 
@@ -21,7 +21,7 @@ export interface BuildFiles {
 
 /** Throws ApiError BadRequest with the path of a missing or unreadable file. */
 export async function readBuildFiles({ context, dockerfile }: BuildSource): Promise<BuildFiles> {
-  if (!(await stat(context).catch(() => undefined))?.isDirectory())
+  if (!(await stat(context).catch(ifMissing(undefined)))?.isDirectory())
     throw new ApiError('BadRequest', `the build context ${context} is not a directory`);
   const source = dockerfile ?? { path: defaultDockerfile(context) };
   const ignoreFile = [

@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { messageOf } from '../../lib/errors.ts';
+import { ifMissing, messageOf } from '../../lib/errors.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import type { BuildFiles, BuildSource } from './build-files.ts';
 import { buildStage, type StageRequest } from './build-stage.ts';
@@ -89,7 +89,7 @@ async function generationOf({
   noCache,
 }: LocalBuildRequest): Promise<string | undefined> {
   const path = join(cacheDirectory, 'tmp', 'generations', sha256Hex(resolve(context)));
-  if (!noCache) return readFile(path, 'utf8').catch(() => undefined);
+  if (!noCache) return readFile(path, 'utf8').catch(ifMissing(undefined));
   const generation = randomBytes(8).toString('hex');
   await mkdir(dirname(path), { recursive: true });
   await writeFile(path, generation);

@@ -4,7 +4,7 @@
  */
 import { from, lastValueFrom, mergeMap, toArray } from 'rxjs';
 import { isAbout, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
-import { undefinedIf } from '../../api/meta/api-error.ts';
+import { undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import type { ClusterAccess } from '../objects/cluster-access.ts';
@@ -131,7 +131,7 @@ async function changesOf(
   const objects = groupBy(newestFirst, ({ kind, namespace = '', name }) => `${kind}/${namespace}/${name}`);
   const describe = async (group: JournalEntry[]): Promise<void> => {
     const [{ kind, namespace, name }] = group as [JournalEntry];
-    const resource = await access.discovery.one(kind).catch(() => undefined);
+    const resource = await access.discovery.one(kind).catch(undefinedIfNotFound);
     if (!resource) return;
     const located = { resource, key: { name, ...(namespace === undefined ? {} : { namespace }) } };
     let after: Version | undefined;

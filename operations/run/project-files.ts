@@ -7,6 +7,7 @@ import { existsSync, type Stats } from 'node:fs';
 import { lstat, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 import { maxUploadBytes, maxUploadEntries } from '../../api/kinds/tasks/upload-volume.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import { isWithin, linuxPermissions, withSlashes } from '../../lib/platform.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { excludingLine, type IgnoreRules, parseIgnoreRules } from './ignore-rules.ts';
@@ -57,7 +58,7 @@ export async function listProjectFiles(
   path: string,
   selection: Selection = runSelection,
 ): Promise<ProjectFiles> {
-  const directory = await realpath(path).catch(() => undefined);
+  const directory = await realpath(path).catch(ifMissing(undefined));
   if (directory === undefined || !(await stat(directory)).isDirectory())
     throw new UsageError(`cannot upload ${JSON.stringify(path)}: it is not a directory`);
   const files: Listing = { ...selection, directory, entries: [], ignored: new Map(), skipped: new Map() };
@@ -103,7 +104,7 @@ async function withRulesOf(directory: string, { git, gantry }: Rules, root: stri
 
 async function readRules(directory: string, name: string, root: string): Promise<IgnoreRules[]> {
   const path = join(directory, name);
-  if (!(await stat(path).catch(() => undefined))?.isFile()) return [];
+  if (!(await stat(path).catch(ifMissing(undefined)))?.isFile()) return [];
   const bytes = await readFile(path);
   // Detect UTF-16, which PowerShell writes. Reading it as UTF-8 would upload the files that it excludes.
   const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8';

@@ -79,7 +79,9 @@ export class Journal implements WriteObserver {
 
   async stop(): Promise<void> {
     await Promise.all([this.#writer.stop(), this.#trimmer.stop()]);
-    await this.write().catch(() => {});
+    await this.write().catch((err: unknown) =>
+      this.#parts.logger.warn({ err }, 'failed to write the last journal entries'),
+    );
   }
 
   /** Buffers a journal entry for a committed write. */

@@ -3,6 +3,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { ifMissing } from '../../../lib/errors.ts';
 import { tryCommand } from '../../command.ts';
 
 export interface ArchivedImage {
@@ -32,7 +33,7 @@ const imageNameAnnotation = 'io.containerd.image.name';
 export async function archiveContents(path: string, name?: string): Promise<ArchivedImage[]> {
   const isDirectory = (await stat(path).catch(() => undefined))?.isDirectory() ?? false;
   const index = isDirectory
-    ? await readFile(join(path, 'index.json'), 'utf8').catch(() => undefined)
+    ? await readFile(join(path, 'index.json'), 'utf8').catch(ifMissing(undefined))
     : ((await member(path, 'index.json')) ?? (await member(path, './index.json')));
   const docker = isDirectory ? undefined : await member(path, 'manifest.json');
   const images =

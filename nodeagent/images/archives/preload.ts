@@ -4,6 +4,7 @@
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { readJson, writeStoreFile } from '../atomic-file.ts';
 import { loadImage } from './image-load.ts';
@@ -15,7 +16,11 @@ export type Preloaded = Record<string, string[]>;
 export async function preloadImages(directory: string, from: string, logger: Logger): Promise<void> {
   const known = await readPreloaded(directory);
   const now: Preloaded = {};
-  for (const file of (await readdir(from).catch(() => [])).sort()) {
+  const files = await readdir(from)
+    .catch(ifMissing([]))
+    .catch((err: unknown) => void logger.warn({ err }, 'cannot list the image archives to preload'));
+  if (!files) return;
+  for (const file of files.sort()) {
     const path = join(from, file);
     try {
       const { size, mtimeMs } = await stat(path);

@@ -6,7 +6,8 @@
  * this, each file is recognized by its first bytes. Names change during rotation and inodes are reused, so
  * neither can identify a file.
  */
-import { type FileHandle, open } from 'node:fs/promises';
+import { type FileHandle, open, stat } from 'node:fs/promises';
+import { hasCode } from '../../../lib/errors.ts';
 import type { LogPaths } from '../log-files.ts';
 import { type LogFormat, parseEntry } from '../log-lines.ts';
 
@@ -73,23 +74,22 @@ export async function* uncopiedChunks(log: WrittenLog, position: LogCheckpoint):
 /** Opens the log's files, oldest first. Retries if the log is rotated while they are being opened. */
 async function openAll({ paths, start }: WrittenLog): Promise<FileHandle[]> {
   for (;;) {
-    const names = await paths.of(start);
-    const files = await Promise.all(names.map((name) => open(name, 'r').catch(() => undefined)));
-    const opened = files.filter((file) => file !== undefined);
-    const isSame = opened.length === names.length && (await areStill(opened, await paths.of(start)));
-    if (isSame) return opened;
-    for (const file of opened) await file.close();
+    const files: FileHandle[] = [];
+    try {
+      for (const name of await paths.of(start)) files.push(await open(name, 'r'));
+      if (await areStill(files, await paths.of(start))) return files.splice(0);
+    } catch (error) {
+      if (!hasCode(error, 'ENOENT')) throw error;
+    } finally {
+      for (const file of files) await file.close();
+    }
   }
 }
 
 async function areStill(files: readonly FileHandle[], names: readonly string[]): Promise<boolean> {
   if (files.length !== names.length) return false;
-  for (const [index, file] of files.entries()) {
-    const now = await open(names[index] ?? '', 'r').catch(() => undefined);
-    const isSame = (await now?.stat())?.ino === (await file.stat()).ino;
-    await now?.close();
-    if (!isSame) return false;
-  }
+  for (const [index, file] of files.entries())
+    if ((await stat(names[index]!)).ino !== (await file.stat()).ino) return false;
   return true;
 }
 

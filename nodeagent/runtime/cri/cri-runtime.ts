@@ -16,7 +16,7 @@ import { dirname, join, relative } from 'node:path';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
-import { messageOf } from '../../../lib/errors.ts';
+import { ifMissing, messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { poll } from '../../../lib/poll.ts';
@@ -276,7 +276,7 @@ export class CriRuntime implements Runtime {
   }
 
   async list(): Promise<string[]> {
-    const made = await readdir(join(this.#options.rootDirectory, 'c')).catch(() => []);
+    const made = await readdir(join(this.#options.rootDirectory, 'c')).catch(ifMissing([]));
     const containers = await this.#engine.containers();
     const inUse = new Set(containers.map(({ podSandboxId }) => podSandboxId));
     // Also list pod sandboxes that have no containers, so that the agent's orphan cleanup deletes them. An

@@ -5,6 +5,7 @@
  */
 import { chmod, chown, mkdir, readdir, stat } from 'node:fs/promises';
 import { join, posix } from 'node:path';
+import { ifMissing } from '../../../lib/errors.ts';
 import { followLinks } from '../../images/image-files.ts';
 import { runStartCommand } from '../../start-command.ts';
 import type { BindMount, ContainerRoot } from '../runtime.ts';
@@ -39,7 +40,7 @@ export async function imageVolumes(
  * only its owner and mode are copied.
  */
 async function fill(volume: string, from: string): Promise<void> {
-  const found = await stat(from).catch(() => undefined);
+  const found = await stat(from).catch(ifMissing(undefined));
   if (!found?.isDirectory()) return;
   if ((await readdir(from)).length > 0) {
     await runStartCommand('cp', ['--archive', '--reflink=auto', '--', `${from}/.`, volume]);

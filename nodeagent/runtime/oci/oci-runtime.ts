@@ -23,7 +23,7 @@ import { access, open, readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { systemClock } from '../../../lib/clock.ts';
-import { tryOrUndefined } from '../../../lib/errors.ts';
+import { ifMissing, tryOrUndefined } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { succeeds } from '../../../lib/succeeds.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
@@ -283,7 +283,7 @@ export class OciRuntime implements Runtime {
 
   async list(): Promise<string[]> {
     const directories = [join(this.#options.rootDirectory, 'c'), join(this.#options.runDirectory, 'c')];
-    const found = await Promise.all(directories.map((directory) => readdir(directory).catch(() => [])));
+    const found = await Promise.all(directories.map((directory) => readdir(directory).catch(ifMissing([]))));
     return this.#holders.withoutHolders([...new Set([...found.flat(), ...(await this.#exits.list())])]);
   }
 

@@ -7,8 +7,9 @@
 
 import { readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { allDone } from '../../../lib/all-done.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import { tryOrUndefined } from '../../../lib/errors.ts';
+import { ifMissing, tryOrUndefined } from '../../../lib/errors.ts';
 import { poll } from '../../../lib/poll.ts';
 import { procStatSync } from '../../../lib/proc-stat.ts';
 import { readIfExists } from '../../cgroup/cgroup-files.ts';
@@ -89,9 +90,13 @@ export async function whileFrozen(
 
 /** Thaws cgroups whose freezing process may have been killed. A cgroup that no longer exists is skipped. */
 export async function thaw(freezers: readonly TaskFreezer[]): Promise<void> {
-  for (const freezer of freezers)
-    if ('file' in freezer) await writeFile(freezer.file, freezer.thawed, { flag: 'r+' }).catch(() => {});
-    else for (const pid of freezer.processes().filter(isStopped).reverse()) signalProcess(pid, 'CONT');
+  await allDone(
+    freezers.map(async (freezer) => {
+      if ('file' in freezer)
+        await writeFile(freezer.file, freezer.thawed, { flag: 'r+' }).catch(ifMissing(undefined, 'ENODEV'));
+      else for (const pid of freezer.processes().filter(isStopped).reverse()) signalProcess(pid, 'CONT');
+    }),
+  );
 }
 
 /** A process that waits in vfork(2) cannot stop, but cannot run either while its child is stopped. */

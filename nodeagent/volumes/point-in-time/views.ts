@@ -79,7 +79,7 @@ export class Views {
   }
 
   start(): void {
-    void this.pauses.thawAll();
+    this.pauses.thawAll().catch((err: unknown) => this.#options.logger.error({ err }, 'cannot thaw a task'));
     this.#loop.start();
   }
 

@@ -5,6 +5,7 @@
 import { serviceCaConfigMap } from '../../../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, EndpointSlice, type Secret, Service } from '../../../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../../../api/kinds/services/service-labels.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import type { KubeObject } from '../../../../api/meta/object-meta.ts';
 import type { Client } from '../../../../client/client.ts';
 import { type Change, Informer } from '../../../../client/informer.ts';
@@ -146,9 +147,13 @@ export class RouteSyncer {
       [...servers.values()].some(({ verified }) => verified !== undefined),
     );
     if (!isVerified) return this.#authority;
-    const { client } = this.#options;
-    // If the read fails, keep using the last known CA.
-    const record = await client.get(ConfigMap, serviceCaConfigMap).catch(() => undefined);
+    const { client, logger } = this.#options;
+    const record = await client
+      .get(ConfigMap, serviceCaConfigMap)
+      .catch(undefinedIfNotFound)
+      .catch(
+        (err: unknown) => void logger.warn({ err }, 'cannot read the service CA; keeping the last known one'),
+      );
     this.#authority = record?.data?.['ca.crt'] ?? this.#authority;
     if (this.#authority === undefined) this.#isChanged = true;
     return this.#authority;
