@@ -1,3 +1,7 @@
+/**
+ * Defines the file names of logs in the log archive, and reads logs back from those files. Any node can read
+ * an archived log, even after the node that wrote it is deleted.
+ */
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { decompress } from '../../../lib/bounded-decompression.ts';
 import { type LogEntry, type LogFormat, LogLines } from '../log-lines.ts';
