@@ -1,5 +1,7 @@
 /** Schemas shared by the Gateway API kinds: host names, object references and route status. */
+
 import type { Static } from 'typebox';
+import { groupBy } from '../../../lib/group-by.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import {
   closedObject,
@@ -227,30 +229,13 @@ export function parentCauses(parents: readonly ParentReference[] = []): Cause[] 
   const keyOf = ({ group: of, kind: what, namespace: space = '', name }: ParentReference): string =>
     [of, what, space, name].join('/');
   const partOf = ({ sectionName: section = '', port = 0 }: ParentReference): string => `${section}:${port}`;
-  return parents
-    .flatMap((parent, index) => {
-      const others = parents.filter((other, at) => at !== index && keyOf(other) === keyOf(parent));
-      if (others.length === 0) return [];
-      const field = 'spec.parentRefs';
-      if (partOf(parent) === ':0')
-        return [
-          {
-            field,
-            message:
-              'sectionName or port must be specified when parentRefs includes 2 or more references to the same parent',
-          },
-        ];
-      return others.some((other) => partOf(other) === partOf(parent))
-        ? [
-            {
-              field,
-              message:
-                'sectionName or port must be unique when parentRefs includes 2 or more references to the same parent',
-            },
-          ]
-        : [];
-    })
-    .slice(0, 1);
+  for (const same of groupBy(parents, keyOf).values()) {
+    const parts = new Set(same.map(partOf));
+    if (same.length === 1 || (parts.size === same.length && !parts.has(':0'))) continue;
+    const message = `sectionName or port must be ${parts.has(':0') ? 'specified' : 'unique'} when parentRefs includes 2 or more references to the same parent`;
+    return [{ field: 'spec.parentRefs', message }];
+  }
+  return [];
 }
 
 /** Checks that rule names, where set, are unique. */

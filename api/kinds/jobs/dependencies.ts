@@ -59,36 +59,36 @@ export function unmetDependencies(
 ): UnmetDependency[] {
   const visited = new Set<string>();
   let missing = 0;
-  const visit = (waiting: Job, path: readonly string[]): UnmetDependency[] =>
-    (waiting.spec.after ?? []).flatMap(({ job: name, condition }): UnmetDependency[] => {
-      if (path.includes(name))
-        return [
-          {
-            job: name,
-            reason: 'DependencyCycle',
-            message: `Jobs wait for each other: ${cycleText(path, name)}.`,
-          },
-        ];
-      const other = jobNamed(name);
-      if (!other) {
-        const candidates = ++missing > maxSuggestions ? [] : jobNames().filter((one) => !path.includes(one));
-        return [
-          {
-            job: name,
-            reason: 'DependencyNotFound',
-            message: `Dependency ${notFoundText(name, candidates)}.`,
-          },
-        ];
-      }
-      if (isKnownToWait(other) && !visited.has(name) && visited.size < maxFollowed) {
-        visited.add(name);
-        const indirect = visit(other, [...path, name]).find(needsAction);
-        if (indirect) return [indirect];
-      }
-      const unmet = check(other, condition ?? (other.spec.type === 'Batch' ? 'Complete' : 'Ready'));
-      return unmet ? [{ job: name, ...unmet }] : [];
-    });
-  const all = visit(job, [job.metadata.name]);
+  const path = new Set([job.metadata.name]);
+  const visit = ({ job: name, condition }: Dependency): UnmetDependency | undefined => {
+    if (path.has(name)) {
+      const message = `Jobs wait for each other: ${cycleText([...path], name)}.`;
+      return { job: name, reason: 'DependencyCycle', message };
+    }
+    const other = jobNamed(name);
+    if (!other) {
+      const candidates = ++missing > maxSuggestions ? [] : jobNames().filter((one) => !path.has(one));
+      const message = `Dependency ${notFoundText(name, candidates)}.`;
+      return { job: name, reason: 'DependencyNotFound', message };
+    }
+    if (isKnownToWait(other) && !visited.has(name) && visited.size < maxFollowed) {
+      visited.add(name);
+      path.add(name);
+      const indirect = firstObstacle(other);
+      path.delete(name);
+      if (indirect) return indirect;
+    }
+    const unmet = check(other, condition ?? (other.spec.type === 'Batch' ? 'Complete' : 'Ready'));
+    return unmet && { job: name, ...unmet };
+  };
+  const firstObstacle = ({ spec }: Job): UnmetDependency | undefined => {
+    for (const dependency of spec.after ?? []) {
+      const unmet = visit(dependency);
+      if (unmet && needsAction(unmet)) return unmet;
+    }
+    return undefined;
+  };
+  const all = (job.spec.after ?? []).flatMap((dependency) => visit(dependency) ?? []);
   return [...all.filter(needsAction), ...all.filter((one) => !needsAction(one))];
 }
 

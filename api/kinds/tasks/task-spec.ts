@@ -45,10 +45,10 @@ import { taskNameFields, validateTaskNames } from './task-dns.ts';
 import { validateEnvironment } from './task-environment.ts';
 import {
   hostPortKey,
-  hostPortsConflict,
   isNodePort,
   requestsDynamicPort,
   taskRequests,
+  withoutAddress,
 } from './task-request.ts';
 import { validateVolumeMounts } from './task-volume-mounts.ts';
 import { validateVolumes, volumeShape } from './task-volumes.ts';
@@ -344,16 +344,18 @@ function spreadClashes(constraints: readonly SpreadConstraint[], path: string): 
  * different names.
  */
 function hostPortClashes(spec: TemplateSpec, path: string): Cause[] {
-  const taken: { key: string; by: Container }[] = [];
+  // `TCP/80@*` stands for the port on any single address.
+  const firstUsers = new Map<string, Container>();
   return spec.containers.flatMap((container, c) =>
     (container.ports ?? []).flatMap((port, p): Cause[] => {
       if (requestsDynamicPort(port) || !isNodePort(port, spec)) return [];
       const key = hostPortKey(port);
-      const isTaken = taken.some(
-        (other) =>
-          hostPortsConflict(key, other.key) && (other.by !== container || port.hostPort !== undefined),
-      );
-      taken.push({ key, by: container });
+      const bare = withoutAddress(key);
+      const isTaken = [bare, key === bare ? `${bare}@*` : key]
+        .map((other) => firstUsers.get(other))
+        .some((user) => user && (user !== container || port.hostPort !== undefined));
+      for (const used of key === bare ? [key] : [key, `${bare}@*`])
+        if (!firstUsers.has(used)) firstUsers.set(used, container);
       const field = `${path}.containers[${c}].ports[${p}]`;
       return isTaken ? [{ field, message: `host port ${key} is used more than once in this task` }] : [];
     }),

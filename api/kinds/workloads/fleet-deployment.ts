@@ -222,9 +222,11 @@ export const fleetDeploymentKind = defineKind<FleetDeployment>({
 const asDeployment = (fleet: KubeObject): Deployment => fleet as Deployment;
 
 function clusterCauses({ spec: { clusters } }: FleetDeployment): Cause[] {
+  const seen = new Set<string>();
   return clusters.flatMap(({ name }, index) => {
     const field = `spec.clusters[${index}].name`;
-    const isRepeated = clusters.findIndex((other) => other.name === name) < index;
+    const isRepeated = seen.has(name);
+    seen.add(name);
     return [...objectNameCauses(name, field), ...causeIf(field, isRepeated && `Duplicate value: "${name}"`)];
   });
 }

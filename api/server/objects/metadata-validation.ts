@@ -112,8 +112,8 @@ function finalizerCauses(
         : 'must be a domain-qualified name, such as example.com/cleanup');
     return causeIf(`metadata.finalizers[${index}]`, problem);
   });
-  const added = finalizers.filter((finalizer) => !old?.finalizers?.includes(finalizer));
-  if (old?.deletionTimestamp && added.length > 0) {
+  const existing = new Set(old?.finalizers);
+  if (old?.deletionTimestamp && finalizers.some((finalizer) => !existing.has(finalizer))) {
     causes.push({
       field: 'metadata.finalizers',
       message: 'no new finalizers can be added if the object is being deleted',
