@@ -28,7 +28,7 @@ const resourceOf = (object: AnyObject) =>
   builtinResources.find((one) => isOf(object, one)) as Resource<AnyObject>;
 const read = (object: AnyObject) =>
   line.cluster.client.get(resourceOf(object), object.metadata).catch(undefinedIfNotFound);
-const patch = (object: AnyObject, body: object, options = {}) =>
+const patch = (object: AnyObject, body: Record<string, unknown>, options = {}) =>
   line.cluster.client.patch(resourceOf(object), object.metadata, { type: 'merge', body }, options);
 
 /** The steps from which a command's test builds its history. */
