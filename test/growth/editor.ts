@@ -45,7 +45,7 @@ export class Editor {
     await client.create(Namespace, { metadata: { name: namespace } });
     await client.create(RoleBinding, {
       metadata: { namespace, name: 'editor' },
-      roleRef: { apiGroup: RoleBinding.group, kind: 'ClusterRole', name: 'edit' },
+      roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'edit' },
       subjects: [{ kind: 'User', name: user.name }],
     });
     await delay(100);

@@ -53,7 +53,9 @@ function linked(kind: BuiltinNames, change: Sample = {}): AnyObject {
   });
 }
 
-const kinds = kindsWith(({ health }) => health !== 'conditions' && samples[health] !== 'finite');
+const kinds = kindsWith(
+  ({ health }) => health !== 'conditions' && samples[health as keyof typeof samples] !== 'finite',
+);
 const broken = (kind: BuiltinNames): AnyObject[] => [linked(kind, faults[kind.traits.health])];
 const removed = (): AnyObject[] => [];
 
