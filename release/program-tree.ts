@@ -26,7 +26,8 @@ export async function writeProgramTree(root: string, target: string): Promise<vo
   await write('package.json', await packageFile(root));
   await write('bin/gantry', await readFile(join(root, 'release/launcher.sh')), 0o755);
   await write('install.sh', await readFile(join(root, 'release/install.sh')), 0o755);
-  for (const path of ['LICENSE', 'manifests'])
+  // `gantry up --monitoring` reads its configuration from the examples.
+  for (const path of ['LICENSE', 'manifests', 'docs/examples/monitoring'])
     await cp(join(root, path), join(target, path), { recursive: true });
   for (const [name, text] of manPages()) await write(`share/man/man1/${name}`, text);
   for (const [shell, path] of Object.entries(completionFiles)) {
