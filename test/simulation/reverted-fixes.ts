@@ -84,7 +84,7 @@ export const revertedFixes: RevertedFix[] = [
     edits: [
       {
         file: 'controllers/storage/volumes/decide.ts',
-        fixed: 'own && lossOf(own, isNodeGone)',
+        fixed: 'own ? lossOf(own, isNodeGone) : brokenBinding(claim, volume)',
         faulty: 'undefined',
       },
     ],
