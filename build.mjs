@@ -78,15 +78,20 @@ const cachedPrograms = {
 };
 
 /**
- * The commands that get such a script too, and their modules. dist/cli/main.js starts one of these, or else
- * programs/gantry.js. A single script with all commands would take longer to load than `gantry get` takes to run.
+ * The commands that get such a script too, and their modules. The script with all commands takes longer to load than
+ * these take to run.
  */
 const cachedCommands = {
   get: 'cli/commands/get.ts',
   history: 'cli/history/history.ts',
   logs: 'cli/tasks/logs.ts',
-  up: 'cli/commands/local-cluster.ts',
 };
+
+/**
+ * The commands that run from the script with all commands, each with a cache of about 3 MB. The others run from the ES
+ * modules of programs/gantry.js, as these do on Windows, which has no cache.
+ */
+const frequentCommands = 'app apply delete describe down exec image status up volume wait why'.split(' ');
 
 /**
  * The packages that the programs load from node_modules; all others are bundled. The list is saved in
@@ -224,7 +229,7 @@ function digestOfSources() {
     'cluster',
     'dashboard',
     'catalog',
-    'release/locks',
+    'release',
   ])
     for (const path of readdirSync(folder, { recursive: true }).filter(isSource).sort())
       digest.update(`${folder}/${path}\0`).update(readFileSync(`${folder}/${path}`));
@@ -380,6 +385,7 @@ async function buildCachedPrograms(build, draft, digest) {
       Object.entries(cachedPrograms).map(([entry, name]) => ({ in: entries[entry], out: name })),
       { sourcemap: true, sourcesContent: false },
     ),
+    buildScripts({ 'gantry-all': 'cli/main.ts' }),
     ...Object.entries(cachedCommands).map(([name, file]) =>
       buildScripts(
         { [`gantry-${name}`]: 'cli/main.ts' },
@@ -429,8 +435,10 @@ require('${programs}/code-cache.cjs').runBundle(require.resolve('${programs}/${n
 /** This script is CommonJS, which spares the cached commands the start of the ES module loader. */
 const cliEntry = `#!/usr/bin/env node
 const command = process.argv[2];
-if (${JSON.stringify(Object.keys(cachedCommands))}.includes(command))
-  require('../programs/code-cache.cjs').runBundle(require.resolve('../programs/gantry-' + command + '.js'));
+const run = (script) =>
+  require('../programs/code-cache.cjs').runBundle(require.resolve('../programs/gantry-' + script + '.js'), 'gantry-' + command);
+if (${JSON.stringify(Object.keys(cachedCommands))}.includes(command)) run(command);
+else if (process.platform !== 'win32' && ${JSON.stringify(frequentCommands)}.includes(command)) run('all');
 else import('../programs/gantry.js');
 `;
 

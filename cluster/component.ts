@@ -1,6 +1,7 @@
 /** A process that the supervisor runs, in a local cluster or on an installed machine. */
 import { totalmem } from 'node:os';
 import { join } from 'node:path';
+import { snapshotFlags } from '../lib/engines.ts';
 
 export interface Component {
   name: string;
@@ -105,7 +106,7 @@ export function processOf(
   return {
     name,
     command: node,
-    args: [...runtimeFlags[role], join(dist, entry), ...args],
+    args: [...snapshotFlags(node), ...runtimeFlags[role], join(dist, entry), ...args],
     ...(env ? { env } : {}),
   };
 }

@@ -2,6 +2,7 @@
 import { openSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Clock } from '../lib/clock.ts';
+import { snapshotFlags } from '../lib/engines.ts';
 import { outputTo } from '../lib/output-to.ts';
 import { growingInterval, poll } from '../lib/poll.ts';
 import { isAgentComponent, logFileOf, type SupervisedHome } from './component.ts';
@@ -31,7 +32,8 @@ export async function spawnSupervisor(
 ): Promise<void> {
   const { execa } = await import('execa');
   const log = openSync(logFileOf(home, 'supervisor'), 'a');
-  const child = execa(node, args, { detached: true, reject: false, stdio: outputTo(log), cwd: '/' });
+  const options = { detached: true, reject: false, stdio: outputTo(log), cwd: '/' };
+  const child = execa(node, [...snapshotFlags(node), ...args], options);
   child.unref();
   const isSettled = async (): Promise<boolean> =>
     child.pid === undefined ||

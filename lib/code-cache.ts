@@ -30,11 +30,12 @@ const saveAfterMs = 10_000;
 const checksumBytes = 4;
 
 /**
- * Runs `bundle`, an ASCII file in dist/programs whose value is a function of `require` and `import.meta`.
+ * Runs `bundle`, an ASCII file in dist/programs whose value is a function of `require` and `import.meta`. A bundle whose
+ * runs call different functions has a cache for each `cacheName`.
  */
-export function runBundle(bundle: string): void {
+export function runBundle(bundle: string, cacheName: string = basename(bundle, '.js')): void {
   const directory = cacheDirectory(join(bundle, '../../..'));
-  const { script, save } = compileBundle(bundle, directory && join(directory, basename(bundle, '.js')));
+  const { script, save } = compileBundle(bundle, directory && join(directory, cacheName));
   if (save) {
     // Save the cache only on success, because a failed run has compiled little of what the next run needs.
     const onExit = (code: number): void => void (code === 0 && save());

@@ -40,6 +40,17 @@ export function enginePath(engines: string | undefined, name: string): string | 
   return path && existsSync(path) ? path : undefined;
 }
 
+/**
+ * Returns the path of the startup snapshot of the engines' Node.js at `node`. That build has none built in, and would
+ * compile its own modules at every start.
+ */
+export const snapshotOf = (node: string): string => join(node, '../../lib/node.snapshot');
+
+/** Returns the flag that makes `node` start from its snapshot, or nothing if it has none. */
+export function snapshotFlags(node: string): string[] {
+  return existsSync(snapshotOf(node)) ? [`--snapshot-blob=${snapshotOf(node)}`] : [];
+}
+
 /** Returns the value of PATH with the directories of the engines around those of `path`. */
 export function withEngines(engines: string | undefined, path: string = systemPath): string {
   return engines === undefined ? path : `${engines}/bin:${path}:${engines}/fallback`;

@@ -6,7 +6,7 @@ import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { execa } from 'execa';
-import type { EnginesManifest } from '../lib/engines.ts';
+import { type EnginesManifest, enginePath, snapshotOf } from '../lib/engines.ts';
 import { enginesOf, ownFiles, type Platform, platforms, type Source } from './engines.ts';
 import type { UnpackedPackage } from './lock.ts';
 import { weakenSymbols } from './weak-symbols.ts';
@@ -36,9 +36,20 @@ export async function bundleEngines(request: BundleRequest): Promise<Bundle> {
   }
   for (const [name, text] of Object.entries(ownFiles))
     await writeFile(join(request.target, name), text, { mode: text.startsWith('#!') ? 0o755 : 0o644 });
+  const node = enginePath(request.target, 'node');
+  if (node) await writeSnapshot(node);
   const manifest = { architecture: platforms[request.platform].debian, glibc: `2.${bundler.glibcMinor}` };
   await writeFile(join(request.target, 'engines.json'), `${JSON.stringify(manifest)}\n`);
   return { manifest, used: [...bundler.used] };
+}
+
+/** Writes the snapshot that Node.js's own releases have built in. The first two flags make it reproducible. */
+async function writeSnapshot(node: string): Promise<void> {
+  const flags = ['--predictable', '--random-seed=42', `--snapshot-blob=${snapshotOf(node)}`];
+  await execa(node, [...flags, '--build-snapshot', 'node:generate_default_snapshot'], {
+    extendEnv: false,
+    env: {},
+  });
 }
 
 interface PackageFile {

@@ -3,10 +3,11 @@
 launcher=$(readlink -f -- "$0")
 root=${launcher%/bin/gantry}
 node=$root/dist/engines/bin/node
+snapshot=$root/dist/engines/lib/node.snapshot
 
 # The archive for arm64 has no Node.js.
 if [ ! -x "$node" ]; then
-  node=node
+  node=node snapshot=
   case $(node --version 2>/dev/null) in
     "" | v1?.* | v20.?.* | v20.1[0-8].*)
       echo "gantry: this build needs Node.js 20.19 or newer on the PATH; on Debian 13, install the package nodejs" >&2
@@ -16,4 +17,4 @@ if [ ! -x "$node" ]; then
 fi
 
 # Without `--`, Node.js itself acts on an --env-file among the arguments.
-exec "$node" -- "$root/dist/cli/main.js" "$@"
+exec "$node" ${snapshot:+"--snapshot-blob=$snapshot"} -- "$root/dist/cli/main.js" "$@"

@@ -7,6 +7,7 @@ import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { allDone } from '../../lib/all-done.ts';
+import { snapshotFlags } from '../../lib/engines.ts';
 import { toolEnvironment, tryCommand } from '../../nodeagent/command.ts';
 import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
 import { packageRoot } from '../host/package-root.ts';
@@ -43,7 +44,8 @@ export type StepName = keyof typeof clusterSteps;
 
 export async function runStep(step: StepName, home: ClusterHome, record: ClusterRecord): Promise<string> {
   if (!record.rootless) return runStepHere(step, home, record);
-  const program = [process.execPath, '--use-openssl-ca', join(packageRoot, 'dist/cluster/rootless/main.js')];
+  const node = [process.execPath, ...snapshotFlags(process.execPath), '--use-openssl-ca'];
+  const program = [...node, join(packageRoot, 'dist/cluster/rootless/main.js')];
   const [command = '', ...args] = [...(await enterCommand(home)), ...program];
   const { exitCode, stdout, stderr } = await tryCommand(
     command,
