@@ -1,6 +1,7 @@
+import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type TestUserConfig } from 'vitest/config';
 import { hideOutboundVariables } from './test/kit/outbound-variables.ts';
 import { isolatedForks } from './test/tiers/isolated-forks.ts';
 import { LongestFirst } from './test/tiers/longest-first.ts';
@@ -52,6 +53,21 @@ const [seed, evidence] = ['test/kit/property-seed.ts', 'test/tiers/failure-evide
 /** `npm test` runs on the system's Node.js and programs, even if the release has been unpacked for the other tiers. */
 const onSystem = { env: { GANTRY_TEST_BUILD: 'checkout' } };
 
+const releaseNode = join(import.meta.dirname, '.release-tree/dist/engines/bin/node');
+
+/**
+ * Moves a project's own processes to the release's Node.js. It loads TypeScript without Vitest's module runner, and the
+ * tests take about a third less CPU time.
+ */
+function onReleaseNode({ setupFiles = [], env }: TestUserConfig): TestUserConfig {
+  return {
+    experimental: { viteModuleRunner: false, nodeLoader: false },
+    execArgv: [],
+    env: { ...env, GANTRY_TEST_SYSTEM_NODE: process.execPath },
+    setupFiles: ['test/tiers/system-node.ts', setupFiles].flat(),
+  };
+}
+
 const tags = [
   { name: 'ci', description: 'runs in .ci/run, but not in `npm test`' },
   { name: 'release', description: 'runs only in `npm run test:release`' },
@@ -77,10 +93,13 @@ export default defineConfig(({ mode }) => {
   const files = isTier(mode) ? testFiles.filter(({ tiers }) => tiers.has(mode)) : testFiles;
   // Guests, Ceph and load tests each keep a core busy.
   const slow = mode === 'release' ? { ...waiting, maxWorkers: Math.min(availableParallelism(), 4) } : waiting;
-  const pool = isolatedForks();
-  const project = (name: string, settings: object) => {
+  const hasRelease =
+    mode === 'ci' && existsSync(releaseNode) && process.env['GANTRY_TEST_BUILD'] !== 'checkout';
+  const pool = isolatedForks(hasRelease ? releaseNode : process.execPath);
+  const project = (name: string, settings: TestUserConfig) => {
     const include = files.filter((file) => projectOf(file) === name).map(({ path }) => path);
-    return { test: { name, include, tags, pool, ...settings } };
+    const moved = hasRelease && pool !== 'forks' ? onReleaseNode(settings) : {};
+    return { test: { name, include, tags, pool, ...settings, ...moved } };
   };
   return {
     test: {

@@ -2,7 +2,7 @@
  * Encodes and decodes Mesos messages as JSON or protobuf. Both encodings decode to the same TypeScript types
  * (see messages.ts). Every decoded message is validated against the Mesos protobuf definitions.
  */
-import { type Namespace, parse, Reader, type Type } from 'protobufjs';
+import protobuf, { type Namespace, type Reader, type Type } from 'protobufjs';
 import { InputBudget, objectLimits } from '../../lib/bounded-reader.ts';
 import { definitions } from './definitions.ts';
 import { callLimits, mesosJson, parseMesosJson } from './json.ts';
@@ -41,7 +41,7 @@ export function decodeMessage(name: MessageName, coding: Coding, bytes: Buffer):
 
 /** Counts where protobufjs reads a 32-bit integer, as it does for the length of every nested message. */
 function countingReader(bytes: Buffer, budget: InputBudget): Reader {
-  const reader = Reader.create(bytes);
+  const reader = protobuf.Reader.create(bytes);
   const read = reader.uint32.bind(reader);
   reader.uint32 = () => {
     budget.count(1);
@@ -78,7 +78,7 @@ function typeOf(name: MessageName): Type {
 function readDefinitions(text: string): Namespace {
   const lines = text.trim().split(/\n+(?! )/);
   const source = ['syntax = "proto2";', ...lines.map(toProtoSource)].join('\n');
-  return parse(source, { keepCase: true }).root.resolveAll();
+  return protobuf.parse(source, { keepCase: true }).root.resolveAll();
 }
 
 function toProtoSource(line: string): string {

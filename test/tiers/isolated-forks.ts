@@ -4,12 +4,12 @@ import { isolationPrefix } from '../kit/isolated-network.ts';
 
 const name = 'isolated-forks';
 
-/** Returns Vitest's default pool where no namespace can be created. */
-export function isolatedForks(): PoolRunnerInitializer | 'forks' {
+/** Starts the workers with the Node.js at `node`. Returns Vitest's default pool where no namespace can be created. */
+export function isolatedForks(node = process.execPath): PoolRunnerInitializer | 'forks' {
   const prefix = isolationPrefix();
   if (!prefix) return 'forks';
   const [command, ...args] = prefix;
-  const node = process.execPath;
+  const ownNode = process.execPath;
 
   class IsolatedWorker extends ForksPoolWorker {
     override readonly name = name;
@@ -20,7 +20,7 @@ export function isolatedForks(): PoolRunnerInitializer | 'forks' {
       try {
         return super.start();
       } finally {
-        process.execPath = node;
+        process.execPath = ownNode;
       }
     }
   }

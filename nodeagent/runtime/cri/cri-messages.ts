@@ -2,7 +2,7 @@
  * The subset of the Container Runtime Interface (`runtime.v1`) protobuf definitions that the agent uses.
  * Field numbers match the CRI specification; omitted fields keep their defaults.
  */
-import { parse, type Root } from 'protobufjs';
+import protobuf, { type Root } from 'protobufjs';
 
 const definitions = `
 syntax = "proto3";
@@ -103,7 +103,7 @@ message Empty { }
 `;
 
 export function criTypes(): Root {
-  return parse(definitions).root;
+  return protobuf.parse(definitions).root;
 }
 
 /** The CRI methods, each with its service, request type and response type. */
