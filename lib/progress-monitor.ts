@@ -2,8 +2,8 @@
  * Follows the heartbeat of one component (lib/heartbeat.ts) across its restarts. The monitor tells the supervisor
  * when the process hangs, and tells the next process why the previous one failed (design 0099).
  *
- * Invariant: time in which a process could not run never counts towards a hang. The monitor counts only the CPU
- * time of the main thread, and the time in which it has seen that thread asleep.
+ * Invariant: time in which the machine could not run a process never counts towards a hang. The monitor counts only the CPU
+ * time of the main thread, and the time in which it has seen that thread asleep or suspended with SIGSTOP.
  */
 import {
   type Failure,
@@ -106,7 +106,8 @@ export class ProgressMonitor {
     }
     const cpuMs = last.cpuMs + Math.min(maxStepMs, (seen.seenTicks - last.seenTicks) * msPerTick);
     const asleepMs =
-      last.asleepMs + (mainThread.state === 'S' ? Math.min(maxStepMs, nowMs - last.seenAtMs) : 0);
+      last.asleepMs +
+      (['S', 'T'].includes(mainThread.state) ? Math.min(maxStepMs, nowMs - last.seenAtMs) : 0);
     this.#stall = { beats: last.beats, cpuMs, asleepMs, ...seen };
     // Repeated hangs that no object caused may just be long work, so double the limits after each restart.
     const isRecent = nowMs - this.#exitedAtMs < forgetAfterMs;

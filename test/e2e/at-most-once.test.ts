@@ -123,6 +123,9 @@ describe('a task that may run at most once', () => {
       const found = copies('more');
       return found.length === 1 && found;
     });
+    // The supervisor would replace the API server before the lease ends.
+    const supervisor = cluster.parts.supervisor!;
+    signal(supervisor, 'SIGSTOP');
     const resume = freeze('apiserver');
     try {
       await eventually('the guard ends it', () => copies('once').length === 0);
@@ -131,6 +134,7 @@ describe('a task that may run at most once', () => {
       expect(copies('more')).toEqual(more);
     } finally {
       resume();
+      signal(supervisor, 'SIGCONT');
     }
     await eventually('it is replaced', () => copies('once').length === 1 && copies('once')[0] !== once);
     expect(copies('more')).toEqual(more);

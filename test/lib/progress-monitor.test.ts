@@ -51,6 +51,11 @@ describe('a process hangs', () => {
     expect(secondsUntilHung(spinning)).toBe(15);
   });
 
+  it('after 15 s if it is an API server that SIGSTOP has suspended', () => {
+    monitor = new ProgressMonitor('/nowhere/heartbeat', apiServerHangLimits);
+    expect(secondsUntilHung({ state: 'T', cpuMs: 0 })).toBe(15);
+  });
+
   it('later each time if restarts find no culprit', () => {
     const seconds = [1, 2, 3, 4].map(() => {
       const result = secondsUntilHung(spinning);
