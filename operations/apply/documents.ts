@@ -22,17 +22,13 @@ import {
 import { ApiError } from '../../api/meta/api-error.ts';
 import { exactInteger } from '../../api/meta/exact-integers.ts';
 import { isStringInYaml12, kubernetesYaml, longIntegers } from '../../api/meta/yaml-options.ts';
+import { tooManyAliases, yamlValue } from '../../lib/bounded-yaml.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import { errorAt, type Place, SourceText } from './source-text.ts';
 
 const maxBytes = 10 * 1024 * 1024;
 const maxDepth = 64;
-/**
- * Limits the use of YAML aliases. Each use of an alias repeats the content of its anchor. Without a limit, a
- * file of a few kilobytes could expand to gigabytes.
- */
-const maxAliasCount = 100;
 
 export interface SourceDocument {
   document: Document.Parsed;
@@ -186,15 +182,11 @@ export function plainValue({ document, source }: Pick<SourceDocument, 'document'
   });
   try {
     // A YAML alias (`*name`) makes two fields share one object. Serializing to JSON and parsing again gives
-    // each field its own copy. It also throws if an alias makes an object contain itself.
-    return JSON.parse(JSON.stringify(document.toJS({ maxAliasCount })));
+    // each field its own copy.
+    return JSON.parse(JSON.stringify(yamlValue(document)));
   } catch (error) {
     const place = document.contents ? placeOf(document.contents, source) : source.placeAt(0);
-    const message =
-      error instanceof ReferenceError
-        ? `YAML aliases are expanded too many times (more than ${maxAliasCount})`
-        : 'a YAML alias refers to itself, or the document is nested too deeply';
-    throw errorAt(place, message);
+    throw errorAt(place, error instanceof ReferenceError ? tooManyAliases : messageOf(error));
   }
 }
 

@@ -53,12 +53,15 @@ async function parse(text: string | undefined): Promise<JsonObject> {
 
 async function parseYaml(text: string): Promise<JsonObject> {
   const { default: yaml } = await import('yaml');
+  const { yamlValue } = await import('../../../lib/bounded-yaml.ts');
   try {
     new InputBudget({ ...objectLimits, values: 20_000 }).countYaml(new yaml.Lexer().lex(text));
-    return { ...yaml.parse(text, { logLevel: 'error' }) };
+    const document = yaml.parseDocument(text, { logLevel: 'error' });
+    if (document.errors[0]) throw document.errors[0];
+    return { ...(yamlValue(document) as JsonObject) };
   } catch (error) {
     throw invalid(
-      error instanceof InputLimitError ? `is too large: ${error.message}` : 'is neither JSON nor YAML',
+      error instanceof InputLimitError ? `cannot be read: ${error.message}` : 'is neither JSON nor YAML',
     );
   }
 }

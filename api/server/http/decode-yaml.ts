@@ -14,7 +14,6 @@ import { maxDuplicates, noteDuplicates } from './decode-body.ts';
 export const yamlMediaType = 'application/yaml';
 
 const maxYamlBytes = 64 * 1024;
-const maxAliases = 100;
 
 /**
  * Converts a YAML request body to JSON. Throws ApiError BadRequest if it is invalid, or RequestEntityTooLarge if it
@@ -28,6 +27,7 @@ export async function yamlToJson(body: Buffer, duplicates?: string[]): Promise<B
     );
   const text = body.toString();
   const { default: yaml } = await import('yaml');
+  const { yamlValue } = await import('../../../lib/bounded-yaml.ts');
   orMalformed(() => new InputBudget().countYaml(new yaml.Lexer().lex(text)));
   // Disable the parser's duplicate key check, which takes quadratic time. Duplicates are detected below.
   const document = yaml.parseDocument(text, {
@@ -37,6 +37,7 @@ export async function yamlToJson(body: Buffer, duplicates?: string[]): Promise<B
   });
   const [error] = document.errors;
   if (error) throw malformed(error.message);
+  const value = orMalformed(() => yamlValue(document));
   const repeated: string[] = [];
   yaml.visit(document, {
     Map(_key, { items }) {
@@ -52,7 +53,6 @@ export async function yamlToJson(body: Buffer, duplicates?: string[]): Promise<B
     },
   });
   noteDuplicates(repeated, duplicates);
-  const value: unknown = orMalformed(() => document.toJS({ maxAliasCount: maxAliases }));
   return Buffer.from(unmarkIntegers(JSON.stringify(value) ?? ''));
 }
 

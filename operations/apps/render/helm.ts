@@ -72,7 +72,7 @@ async function fetchDependencies(request: RenderRequest, chart: string): Promise
   const folder = join(request.directory, chart);
   // Helm reports an invalid Chart.yaml better.
   const listed: unknown = tryOrUndefined(
-    () => parse(readFileSync(join(folder, 'Chart.yaml'), 'utf8')).dependencies,
+    () => parse(readFileSync(join(folder, 'Chart.yaml'), 'utf8'), { stringKeys: true }).dependencies,
   );
   const dependencies = (Array.isArray(listed) ? listed : []) as ({
     name?: string;
