@@ -41,7 +41,6 @@ install "$tools" kubernetes-client=1.34.3 kubernetes-server=1.34.3 runc=1.4.1 mi
   traefik=3.7.1 docker-compose=5.5.1 postgresql=16.14 cosign=3.0.4 kubernetes-helm=4.2.0 kustomize=5.8.1 \
   prometheus=2.34.0
 # These environments are not on the PATH.
-for version in 22.22.3 24.16.0 25.8.2 26.10.0; do install "$tools/nodejs/$version" "nodejs=$version"; done
 for version in 4.1.6 5.0.11; do install "$tools/openmpi/${version%%.*}" "openmpi=$version"; done
 install "$tools/coredns" coredns=1.8.4
 install "$tools/opentofu" opentofu=1.11.5 terraform-provider-kubernetes=3.1.0
@@ -53,6 +52,7 @@ if command -v micromamba >/dev/null && [ "$(uname -m)" = x86_64 ]; then
   npm run --silent release -- tree
 fi
 [ "$tier" = release ] || exit 0
+for version in 22.22.3 24.16.0 25.8.2 26.10.0; do install "$tools/nodejs/$version" "nodejs=$version"; done
 install "$tools/pytorch" pytorch-cpu=2.14.1
 install "$tools/buildah" buildah=1.43 netavark
 install "$tools/gitea" gitea=1.25.5
