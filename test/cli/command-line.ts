@@ -131,10 +131,13 @@ async function* oneChunk(text: string): AsyncGenerator<Buffer> {
 /**
  * Preloads lazily imported modules. An import takes real time, during which virtual time would race ahead.
  *
- * The path must start at the project's root, because Vitest caches a module under the URL of its first import.
- * With any other URL, each later import waits for Vitest's main process again.
+ * For Vitest's module runner, the path must start at the project's root, because it caches a module under the URL of
+ * its first import. With any other URL, each later import waits for Vitest's main process again.
  */
 async function loadEverything(): Promise<void> {
   const lazy = imports.filter(({ from, loaded }) => loaded === 'call' && /^(cli|operations)\//.test(from));
-  await Promise.all(lazy.map(({ to }) => import(/* @vite-ignore */ `/${to}`)));
+  const hasModuleRunner = 'env' in import.meta;
+  await Promise.all(
+    lazy.map(({ to }) => import(/* @vite-ignore */ `${hasModuleRunner ? '' : '../..'}/${to}`)),
+  );
 }
