@@ -1,4 +1,4 @@
-/** Tests which nodes `gantry image` queries. Image handling itself is tested in test/e2e/images.test.ts. */
+/** Tests which nodes `gantry image` queries. Image handling itself is tested in test/e2e/one-node/images.suite.ts. */
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Node } from '../../api/kinds/resources.ts';

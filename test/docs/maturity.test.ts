@@ -29,7 +29,10 @@ const row = /^\| \[.+\]\(\.\.\/(\S+)\) \| (stable|beta|alpha) \| `(\S+)` \| (?:`
 const features = [...textOf('docs/reference/maturity.md').matchAll(row)].map(
   ([, page, maturity, mainPath, failures]) => ({ page: `docs/${page}`, maturity, mainPath, failures }),
 );
-const testFile = (name: string | undefined) => testFiles.find(({ path }) => path === `test/${name}.test.ts`);
+const testFile = (name: string | undefined) =>
+  testFiles.find(
+    ({ path, suites }) => path === `test/${name}.test.ts` || suites.includes(`test/${name}.suite.ts`),
+  );
 
 it('every page about a feature states the maturity that the reference gives it', () => {
   const pages = documents.filter((page) =>

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { root, testFiles } from './test-files.ts';
@@ -39,4 +39,14 @@ it('`npm test` runs no file that needs other programs or root, apart from the sm
   expect(untagged.filter((path) => path.startsWith('test/e2e/') || startsPrograms(path))).toEqual([
     'test/e2e/smoke.test.ts',
   ]);
+});
+
+it('every suite runs in exactly one test file', () => {
+  const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' });
+  expect(testFiles.flatMap(({ suites }) => suites).sort()).toEqual(
+    files
+      .filter((file) => file.endsWith('.suite.ts'))
+      .map((file) => `test/${file}`)
+      .sort(),
+  );
 });

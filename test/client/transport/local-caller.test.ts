@@ -1,6 +1,6 @@
 /**
  * Tests which loopback callers are trusted as the operator. Cases with containers and other users need root
- * and are in test/e2e/mesos.test.ts.
+ * and are in test/e2e/mesos/scheduler.suite.ts.
  */
 import { once } from 'node:events';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** A frozen task always thaws. An ordinary file stands in for the cgroup's; test/e2e/snapshots.test.ts uses real ones. */
+/** A frozen task always thaws. An ordinary file stands in for the cgroup's; test/e2e/local-volumes/snapshots.suite.ts uses real ones. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

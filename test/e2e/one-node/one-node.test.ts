@@ -1,0 +1,29 @@
+// @module-tag ci
+/** Features that need a cluster with only one node. */
+import { afterAll, beforeAll, expect } from 'vitest';
+import { LocalCluster } from '../local-cluster.ts';
+import { suiteOn } from '../shared-cluster.ts';
+import { bandwidthSuite } from './bandwidth.suite.ts';
+import { composeRuntimeSuite } from './compose-runtime.suite.ts';
+import { csiSuite } from './csi.suite.ts';
+import { gatewaySuite } from './gateway.suite.ts';
+import { historySuite } from './history.suite.ts';
+import { imagesSuite } from './images.suite.ts';
+import { executorMounts, mesosExecutorsSuite } from './mesos-executors.suite.ts';
+
+const cluster = new LocalCluster('one-node');
+beforeAll(() => cluster.up('--nodes', '1', '--agent-flag', 'task-cidr=auto', ...executorMounts));
+afterAll(async () => {
+  await cluster.remove();
+  expect(cluster.traces()).toEqual([]);
+});
+
+suiteOn(cluster, 'bandwidth', bandwidthSuite);
+suiteOn(cluster, 'history', historySuite);
+suiteOn(cluster, 'gateway', gatewaySuite);
+suiteOn(cluster, 'compose-runtime', composeRuntimeSuite);
+suiteOn(cluster, 'mesos-executors', mesosExecutorsSuite);
+// This prunes unused images, so the suites that need busybox come before it.
+suiteOn(cluster, 'images', imagesSuite);
+// This comes last, because it removes the cluster.
+suiteOn(cluster, 'csi', csiSuite);
