@@ -99,7 +99,9 @@ async function recordStop(rootDirectory: string): Promise<void> {
     reason: 'StoppedWithCluster',
     message: 'the container was stopped because the cluster was stopped',
   } as const;
-  for (const record of await records.load()) if (!record.cleaned) await records.save({ ...record, lost });
+  // An unreadable record must not keep the containers running.
+  for (const record of await records.load().catch(() => []))
+    if (!record.cleaned) await records.save({ ...record, lost });
 }
 
 async function deleteAll(

@@ -1,19 +1,14 @@
 /** Reads the mount table of the agent's mount namespace. */
 
-import { readFileSync } from 'node:fs';
 import { readFile, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { ifMissing } from '../lib/errors.ts';
+import { readPolledFile } from '../lib/polled-file.ts';
 
 /** Returns the mount points, oldest first. Returns none on systems without /proc. */
 export async function mountPoints(): Promise<string[]> {
-  try {
-    // The kernel returns 4 KiB per read, and each asynchronous read would wait for the thread pool.
-    return parseMounts(readFileSync('/proc/self/mounts', 'utf8'));
-  } catch (error) {
-    // Callers delete directories that have no mounts, so any other error must not look like an empty table.
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    return [];
-  }
+  // Callers delete directories that have no mounts, so any other error must not look like an empty table.
+  return parseMounts(await readPolledFile('/proc/self/mounts').catch(ifMissing('')));
 }
 
 /**
@@ -38,7 +33,7 @@ export interface MountSource {
 /** Returns what is mounted on `path`, without accessing that file system, whose server may be unresponsive. */
 export async function mountAt(path: string): Promise<MountSource | undefined> {
   const real = await withRealParent(path);
-  const table = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '');
+  const table = await readFile('/proc/self/mountinfo', 'utf8').catch(ifMissing(''));
   const fields = table
     .split('\n')
     .map((line) => line.split(' '))

@@ -3,13 +3,14 @@
  * several commands run concurrently, only one of them refreshes the tokens. This matters because many
  * providers invalidate a refresh token after its first use.
  */
-import { mkdir, readFile } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { withFileLock } from '../../client/access/file-lock.ts';
 import type { Provider, Tokens } from '../../client/access/provider-login.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
+import { readCachedState } from '../../lib/state-file.ts';
 
 /** A token that expires within this time is treated as expired. */
 const expiryMarginMs = 30_000;
@@ -30,11 +31,7 @@ export class TokenCache {
 
   /** Returns the cached tokens, or undefined if the user has not logged in. */
   async read(): Promise<SavedLogin | undefined> {
-    try {
-      return JSON.parse(await readFile(this.#file, 'utf8')) as SavedLogin;
-    } catch {
-      return undefined;
-    }
+    return readCachedState(this.#file);
   }
 
   async write(tokens: SavedLogin): Promise<void> {

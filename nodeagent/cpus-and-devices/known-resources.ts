@@ -3,10 +3,10 @@
  * specs can appear later than the agent. Without this file, the agent would take their resources for mere
  * counters in the meantime, and start containers without their devices.
  */
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '../../lib/logger.ts';
+import { readStateSync, writeStateSync } from '../../lib/state-file.ts';
 
 export type DeviceSources = Record<string, 'cdi' | 'plugin'>;
 
@@ -19,12 +19,8 @@ export class KnownResources {
   constructor(rootDirectory: string, logger: Logger) {
     this.#file = join(rootDirectory, 'device-resources.json');
     this.#logger = logger;
-    try {
-      this.#sources = { ...JSON.parse(readFileSync(this.#file, 'utf8')) };
-      this.#saved = this.#sources;
-    } catch {
-      // A node without devices has no such file.
-    }
+    this.#sources = { ...readStateSync<DeviceSources>(this.#file) };
+    this.#saved = this.#sources;
   }
 
   get sources(): Readonly<DeviceSources> {
@@ -36,8 +32,7 @@ export class KnownResources {
     this.#sources = { ...this.#sources, ...sources };
     if (isDeepStrictEqual(this.#sources, this.#saved)) return;
     try {
-      writeFileSync(`${this.#file}.part`, JSON.stringify(this.#sources));
-      renameSync(`${this.#file}.part`, this.#file);
+      writeStateSync(this.#file, this.#sources);
       this.#saved = this.#sources;
     } catch (error) {
       this.#logger.warn({ err: error }, "failed to save the names of the node's device resources");

@@ -2,9 +2,10 @@
  * Stores the state of tasks that Mesos executors run, one file per task at `<root>/handed/<uid>.json`. Files
  * are replaced atomically.
  */
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '../../lib/logger.ts';
+import { readStateSync, writeStateSync } from '../../lib/state-file.ts';
 import type { DelegatedTask } from './delegated-task.ts';
 
 const suffix = '.json';
@@ -27,14 +28,10 @@ export class DelegatedTasks {
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     for (const name of readdirSync(this.#directory).filter((each) => each.endsWith(suffix))) {
       const path = join(this.#directory, name);
-      try {
-        const delegated: DelegatedTask = JSON.parse(readFileSync(path, 'utf8'));
-        this.#known.set(delegated.uid, delegated);
-      } catch (error) {
-        this.#logger.warn(
-          { path, err: error },
-          'failed to read the state file of a Mesos executor task; deleting the file',
-        );
+      const delegated = readStateSync<DelegatedTask>(path);
+      if (delegated) this.#known.set(delegated.uid, delegated);
+      else {
+        this.#logger.warn({ path }, 'the state file of a Mesos executor task is damaged; deleting the file');
         rmSync(path, { force: true });
       }
     }
@@ -53,9 +50,7 @@ export class DelegatedTasks {
    * report the task's new state, because that state was not saved.
    */
   save(delegated: DelegatedTask): void {
-    const path = this.#pathOf(delegated.uid);
-    writeFileSync(`${path}.part`, JSON.stringify(delegated), { mode: 0o600 });
-    renameSync(`${path}.part`, path);
+    writeStateSync(this.#pathOf(delegated.uid), delegated, { mode: 0o600 });
     this.#known.set(delegated.uid, delegated);
   }
 

@@ -10,10 +10,10 @@
  * Invariant: each node has one guard, identified by its PID and start time. The guard exits when DIR/tasks is
  * empty.
  */
-import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
+import { readState, writeState } from '../../lib/state-file.ts';
 import { startDetached } from '../runtime/detached-process.ts';
 import { isRunning, type ProcessId } from '../runtime/process-id.ts';
 
@@ -54,9 +54,7 @@ export async function ensureGuard(directory: string): Promise<void> {
   const guard = await startDetached('/bin/sh', ['-c', script, 'gantry-guard', directory], {
     stdio: 'ignore',
   });
-  const draft = join(directory, 'guard.part');
-  await writeFile(draft, JSON.stringify(guard));
-  await rename(draft, join(directory, 'guard.json'));
+  await writeState(join(directory, 'guard.json'), guard);
 }
 
 /**
@@ -71,6 +69,5 @@ export async function endGuard(directory: string): Promise<void> {
 }
 
 async function knownGuard(directory: string): Promise<ProcessId | undefined> {
-  const text = await readFile(join(directory, 'guard.json'), 'utf8').catch(() => undefined);
-  return text === undefined ? undefined : (JSON.parse(text) as ProcessId);
+  return readState(join(directory, 'guard.json'));
 }

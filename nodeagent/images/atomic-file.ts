@@ -4,9 +4,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { ifMissing, tryOrUndefined } from '../../lib/errors.ts';
 import { runStartCommand } from '../start-command.ts';
 import { timeoutFor } from './disk-space.ts';
 
@@ -40,11 +39,4 @@ export async function publishDirectory(
   await rename(staged, path).catch(async (error: unknown) => {
     if (!(await isStored())) throw error;
   });
-}
-
-/** Reads a JSON file. Returns undefined if it is missing or invalid. */
-export async function readJson<T>(path: string): Promise<T | undefined> {
-  // Other errors must not look like a damaged file, because callers then delete the image.
-  const text = await readFile(path, 'utf8').catch(ifMissing(''));
-  return tryOrUndefined(() => JSON.parse(text));
 }

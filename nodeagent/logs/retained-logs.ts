@@ -3,11 +3,13 @@
  * copy of the agent's task record is stored with the logs, so that they can be read like any other log. When
  * the disk fills up, these logs are deleted first.
  */
-import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { readCachedState, writeState } from '../../lib/state-file.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
 export interface RetainedLogsOptions {
@@ -62,9 +64,7 @@ export class RetainedLogs {
     const directory = join(logDirectory, record.uid);
     if ((keepMs === 0 && !areCopied) || (await sizeOf(directory)) === 0)
       return rm(directory, { recursive: true, force: true });
-    const path = join(directory, recordFile);
-    await writeFile(`${path}.part`, JSON.stringify(record), { mode: 0o600 });
-    await rename(`${path}.part`, path);
+    await writeState(join(directory, recordFile), record, { mode: 0o600 });
   }
 
   /**
@@ -73,17 +73,8 @@ export class RetainedLogs {
    */
   async find(uid: string): Promise<TaskRecord | undefined> {
     if (!/^[\w-]+$/.test(uid)) return undefined;
-    const unwritten = this.#unwritten.get(uid);
-    if (unwritten) return unwritten;
-    try {
-      return JSON.parse(
-        await readFile(join(this.#options.logDirectory, uid, recordFile), 'utf8'),
-      ) as TaskRecord;
-    } catch {
-      // Ignore a task record that is missing, and also one that a crash left corrupt. A corrupt record must
-      // not block access to the logs of other tasks.
-      return undefined;
-    }
+    // An unreadable record must not block access to the logs of other tasks.
+    return this.#unwritten.get(uid) ?? readCachedState(join(this.#options.logDirectory, uid, recordFile));
   }
 
   async #bound(): Promise<void> {
@@ -104,7 +95,7 @@ export class RetainedLogs {
     for (const uid of await readdir(logDirectory).catch(() => [])) {
       const directory = join(logDirectory, uid);
       const record = await stat(join(directory, recordFile)).catch(() => undefined);
-      if (record) kept.push({ uid, endedMs: record.mtimeMs, bytes: await sizeOf(directory) });
+      if (record) kept.push({ uid, endedMs: record.mtimeMs, bytes: await sizeOf(directory).catch(() => 0) });
     }
     return kept;
   }
@@ -112,8 +103,8 @@ export class RetainedLogs {
 
 async function sizeOf(directory: string): Promise<number> {
   let bytes = 0;
-  for (const name of await readdir(directory, { recursive: true }).catch(() => [])) {
-    const found = await stat(join(directory, name)).catch(() => undefined);
+  for (const name of await readdir(directory, { recursive: true }).catch(ifMissing([]))) {
+    const found = await stat(join(directory, name)).catch(ifMissing(undefined));
     if (found?.isFile()) bytes += found.size;
   }
   return bytes;

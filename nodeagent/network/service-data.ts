@@ -3,7 +3,6 @@
  * the API server is unreachable, the cache serves the last known state. The cache is also saved to disk, so
  * that an agent that starts during an outage can use it.
  */
-import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
@@ -17,6 +16,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { readCachedState, writeState } from '../../lib/state-file.ts';
 import { type LocalDns, localDnsSlices } from '../dns/local-endpoints.ts';
 import type { ServiceNames } from '../dns/zone.ts';
 
@@ -53,7 +53,6 @@ export class ServiceData implements ServiceNames {
   readonly #services: Informer<Service>;
   readonly #slices: Informer<EndpointSlice>;
   readonly #file: string;
-  readonly #logger: Logger;
   readonly #localDns: ServiceDataOptions['localDns'];
   readonly #copying: Loop;
   /**
@@ -67,7 +66,6 @@ export class ServiceData implements ServiceNames {
 
   constructor({ client, directory, localDns, logger, clock }: ServiceDataOptions) {
     this.#file = join(directory, 'services.json');
-    this.#logger = logger;
     this.#localDns = localDns;
     this.#services = new Informer({ client, resource: Service, logger, clock });
     this.#slices = new Informer({ client, resource: EndpointSlice, logger, clock });
@@ -185,26 +183,18 @@ export class ServiceData implements ServiceNames {
     if (this.#isCopied || !this.#hasSynced) return;
     this.#isCopied = true;
     const copy: Copy = { services: this.#services.cache.list(), slices: this.#slices.cache.list() };
-    await writeFile(`${this.#file}.part`, JSON.stringify(copy), { mode: 0o600 });
-    await rename(`${this.#file}.part`, this.#file);
+    await writeState(this.#file, copy, { mode: 0o600 });
   }
 
   async #readCopy(): Promise<Caches | undefined> {
-    try {
-      const { services, slices } = JSON.parse(await readFile(this.#file, 'utf8')) as Copy;
-      const copied = { services: new ObjectCache<Service>(), slices: new ObjectCache<EndpointSlice>() };
-      addServiceIndexes(copied.services);
-      addSliceIndexes(copied.slices);
-      for (const service of services) copied.services.set(service);
-      for (const slice of slices) copied.slices.set(slice);
-      return copied;
-    } catch (error) {
-      this.#logger.debug(
-        { err: error },
-        'no cached Services found on disk; waiting to load them from the API server',
-      );
-      return undefined;
-    }
+    const { services, slices } = (await readCachedState<Copy>(this.#file)) ?? {};
+    if (!services || !slices) return undefined;
+    const copied = { services: new ObjectCache<Service>(), slices: new ObjectCache<EndpointSlice>() };
+    addServiceIndexes(copied.services);
+    addSliceIndexes(copied.slices);
+    for (const service of services) copied.services.set(service);
+    for (const slice of slices) copied.slices.set(slice);
+    return copied;
   }
 }
 

@@ -11,7 +11,7 @@
  * everything.
  */
 
-import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { NetworkRates } from '../../api/kinds/tasks/bandwidth.ts';
@@ -21,6 +21,7 @@ import { allDone } from '../../lib/all-done.ts';
 import { ifMissing } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Family } from '../../lib/ip-address.ts';
+import { readState, writeState } from '../../lib/state-file.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
 import { makeNamespace } from '../namespaces.ts';
@@ -301,21 +302,11 @@ export class TaskNetworks {
   }
 
   async #write(uid: string, attachment: Attachment): Promise<void> {
-    const path = join(this.#directory, `${uid}.json`);
-    await writeFile(`${path}.part`, JSON.stringify(attachment));
-    await rename(`${path}.part`, path);
+    await writeState(join(this.#directory, `${uid}.json`), attachment);
   }
 
   #attachment(uid: string): Promise<Attachment | undefined> {
-    return readAttachment(join(this.#directory, `${uid}.json`));
-  }
-}
-
-async function readAttachment(file: string): Promise<Attachment | undefined> {
-  try {
-    return JSON.parse(await readFile(file, 'utf8')) as Attachment;
-  } catch {
-    return undefined;
+    return readState<Attachment>(join(this.#directory, `${uid}.json`));
   }
 }
 
@@ -324,7 +315,7 @@ async function readAttachment(file: string): Promise<Attachment | undefined> {
  * not return them when the sandbox ends. Must not be called while a sandbox uses the namespace.
  */
 export async function restoreAddresses({ path }: NetworkNamespace): Promise<void> {
-  const { ips = [] } = (await readAttachment(`${path}.json`))?.result ?? {};
+  const { ips = [] } = (await readState<Attachment>(`${path}.json`))?.result ?? {};
   // One batch of `ip` handles only one IP family.
   for (const { address, gateway } of ips) {
     const input = `address replace ${address} dev eth0\nroute replace default via ${gateway}\n`;
@@ -336,7 +327,7 @@ export async function restoreAddresses({ path }: NetworkNamespace): Promise<void
 export async function taskLinks(runDirectory: string): Promise<TaskLink[]> {
   const directory = networkDirectory(runDirectory);
   const files = (await readdir(directory).catch(ifMissing([]))).filter((name) => name.endsWith('.json'));
-  const attachments = await Promise.all(files.map((name) => readAttachment(join(directory, name))));
+  const attachments = await Promise.all(files.map((name) => readState<Attachment>(join(directory, name))));
   return attachments.flatMap((attachment) => linksOf(attachment?.result ?? {}));
 }
 

@@ -9,7 +9,6 @@
  * until it has new forecasts.
  */
 
-import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defaultForecastDecay, defaultForecastSafety } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-resources.ts';
@@ -23,6 +22,7 @@ import type { ResourceAmounts, ResourceList } from '../../api/meta/quantity.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { readCachedState, writeState } from '../../lib/state-file.ts';
 import { usageOfAllTasks } from '../cgroup/build-cgroup.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
@@ -266,9 +266,7 @@ export class OvercommitManager {
   }
 
   async #save(): Promise<void> {
-    const file = fileIn(this.#options.directory);
-    await writeFile(`${file}.new`, JSON.stringify(this.#state));
-    await rename(`${file}.new`, file);
+    await writeState(fileIn(this.#options.directory), this.#state);
   }
 }
 
@@ -281,21 +279,18 @@ function fileIn(directory: string): string {
  * is missing or invalid. Forecasting then starts from scratch.
  */
 async function loadState(directory: string): Promise<OvercommitState | undefined> {
-  try {
-    const {
-      forecasts,
-      margin,
-      told: before,
-    } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as OvercommitState;
-    const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
-    if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
-    // State files from older agents do not store the fraction of tasks that are assumed to spike at the same
-    // time (`surging`). For such a file, start again from the default safety margin.
-    const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
-    return { forecasts, margin: known, told: before };
-  } catch {
-    return undefined;
-  }
+  const {
+    forecasts,
+    margin,
+    told: before,
+  } = (await readCachedState<OvercommitState>(fileIn(directory))) ?? {};
+  if (!forecasts || !margin || !before) return undefined;
+  const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
+  if (!numbers.every(Number.isFinite)) return undefined;
+  // State files from older agents do not store the fraction of tasks that are assumed to spike at the same
+  // time (`surging`). For such a file, start again from the default safety margin.
+  const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
+  return { forecasts, margin: known, told: before };
 }
 
 function isLent({ task }: TaskRecord): boolean {

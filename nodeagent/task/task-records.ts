@@ -5,11 +5,12 @@
  * Saves are synchronous and therefore serialized; writing a few kilobytes is cheaper than using the thread
  * pool.
  */
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
-import { readdir, readFile, rm } from 'node:fs/promises';
+import { mkdirSync } from 'node:fs';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifMissing } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { readStateSync, writeStateSync } from '../../lib/state-file.ts';
 import type { TaskRecord } from './task-record.ts';
 
 export class TaskRecords {
@@ -21,6 +22,7 @@ export class TaskRecords {
     this.#logger = logger;
   }
 
+  /** Throws if a record exists but cannot be read, because its task may be running. */
   async load(): Promise<TaskRecord[]> {
     const uids = await readdir(this.#directory).catch(ifMissing([]));
     const records = await Promise.all(uids.map((uid) => this.#read(uid)));
@@ -30,9 +32,7 @@ export class TaskRecords {
   async save(record: TaskRecord): Promise<void> {
     const directory = join(this.#directory, record.uid);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    const draft = join(directory, 'task.json.part');
-    writeFileSync(draft, JSON.stringify(record), { mode: 0o600 });
-    renameSync(draft, join(directory, 'task.json'));
+    writeStateSync(join(directory, 'task.json'), record, { mode: 0o600 });
   }
 
   async remove(uid: string): Promise<void> {
@@ -41,18 +41,15 @@ export class TaskRecords {
 
   async #read(uid: string): Promise<TaskRecord | undefined> {
     const path = join(this.#directory, uid, 'task.json');
-    try {
-      return adopted(JSON.parse(await readFile(path, 'utf8')));
-    } catch (error) {
-      // Discard the unreadable record. The agent then removes the task's containers as orphans and starts the
-      // task again from scratch.
-      this.#logger.warn(
-        { path, err: error },
-        "failed to read the task's saved state from the node's disk; discarding it and starting the task from scratch",
-      );
-      await this.remove(uid);
-      return undefined;
-    }
+    const record = readStateSync<TaskRecord>(path);
+    if (record) return adopted(record);
+    // The agent then removes the task's containers as orphans.
+    this.#logger.warn(
+      { path },
+      "the task's saved state is missing or damaged; starting the task from scratch",
+    );
+    await this.remove(uid);
+    return undefined;
   }
 }
 

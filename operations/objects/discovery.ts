@@ -2,11 +2,12 @@
  * Discovers the server's API resources through aggregated discovery. The result is cached in a file for ten
  * minutes, which saves most commands a request. The cache is refreshed before a name is reported as unknown.
  */
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { renameOver } from '../../lib/platform.ts';
+import { readCachedState } from '../../lib/state-file.ts';
 import { type ApiResource, ofKind, resourcesNamed, unknownKind, unknownResource } from './resource-names.ts';
 
 export type { ApiResource };
@@ -92,13 +93,10 @@ export class Discovery {
 
   async #readCache(): Promise<readonly ApiResource[] | undefined> {
     if (this.#cacheFile === undefined) return undefined;
-    try {
-      const cached = JSON.parse(await readFile(this.#cacheFile, 'utf8')) as Cache;
-      const ageMs = this.#clock.now() - cached.fetchedAtMs;
-      return ageMs >= 0 && ageMs < maxAgeMs ? cached.resources : undefined;
-    } catch {
-      return undefined; // Treat a missing or unreadable cache as a cache miss.
-    }
+    const cached = await readCachedState<Cache>(this.#cacheFile);
+    if (!cached) return undefined;
+    const ageMs = this.#clock.now() - cached.fetchedAtMs;
+    return ageMs >= 0 && ageMs < maxAgeMs ? cached.resources : undefined;
   }
 
   async #writeCache(resources: readonly ApiResource[]): Promise<void> {

@@ -4,13 +4,14 @@
  *
  * Invariant: on a machine without an NVIDIA GPU, the agent runs nvidia-smi at most once for each version of it.
  */
-import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nvidiaGpu } from '../../../api/kinds/nodes/gpus.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { writeState } from '../../../lib/state-file.ts';
 import { type Device, parseDevices } from '../cdi-spec.ts';
 import { type GpuInventory, labelsOf, unitsOf } from './gpu-inventory.ts';
 import { type Gpu, lostProblem, NvidiaSmi } from './nvidia-smi.ts';
@@ -215,10 +216,7 @@ export class GpuDiscovery {
     const text = this.#state && JSON.stringify(this.#state);
     if (text === this.#savedText) return;
     if (text === undefined) await rm(this.#file, { force: true });
-    else {
-      await writeFile(`${this.#file}.part`, text);
-      await rename(`${this.#file}.part`, this.#file);
-    }
+    else await writeState(this.#file, this.#state);
     this.#savedText = text;
   }
 }

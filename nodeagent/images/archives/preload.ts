@@ -6,7 +6,8 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifMissing } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { readJson, writeStoreFile } from '../atomic-file.ts';
+import { readState } from '../../../lib/state-file.ts';
+import { writeStoreFile } from '../atomic-file.ts';
 import { loadImage } from './image-load.ts';
 
 /** The digests of preloaded images, keyed by the archive's `<file name> <size> <mtime>`. */
@@ -35,7 +36,7 @@ export async function preloadImages(directory: string, from: string, logger: Log
 }
 
 export async function readPreloaded(directory: string): Promise<Preloaded> {
-  return (await readJson<Preloaded>(recordPath(directory))) ?? {};
+  return (await readState<Preloaded>(recordPath(directory))) ?? {};
 }
 
 function recordPath(directory: string): string {

@@ -1,7 +1,7 @@
 /** Names the unpacked layers in the image store. Each has a directory with `rootfs` and `layer.json`. */
 import { join } from 'node:path';
 import { sha256Hex } from '../../../lib/sha256.ts';
-import { readJson } from '../atomic-file.ts';
+import { readState } from '../../../lib/state-file.ts';
 import type { Descriptor } from '../image-manifest.ts';
 import type { UnpackedSize } from '../layer-check.ts';
 
@@ -41,5 +41,5 @@ export function layerIds(layers: readonly Layer[]): string[] {
 }
 
 export function readLayerMeta(directory: string, id: string): Promise<LayerMeta | undefined> {
-  return readJson(join(layersDirectory(directory), id, 'layer.json'));
+  return readState(join(layersDirectory(directory), id, 'layer.json'));
 }

@@ -3,12 +3,13 @@
  * included. Progress is saved in a checkpoint file next to each log, so that a restarted agent resumes
  * without losing or duplicating lines.
  */
-import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { readCachedState, writeState } from '../../../lib/state-file.ts';
 import type { TaskRecord } from '../../task/task-record.ts';
 import { type LogPaths, logPaths } from '../log-files.ts';
 import type { LogFormat } from '../log-lines.ts';
@@ -113,24 +114,11 @@ export class LogCopier {
     const { destination } = this.#options;
     const { mark, maxPieceBytes } = destination;
     const stateFile = `${paths.current(log.start)}.${mark}`;
-    const position = await positionIn(stateFile);
+    // Without a readable checkpoint, as after a power failure, lines may be copied twice, but none are lost.
+    const position = (await readCachedState<LogCheckpoint>(stateFile)) ?? logStart;
     for await (const piece of uncopiedChunks({ ...log, paths, isOver, maxPieceBytes }, position)) {
       await destination.send(log, piece);
-      await writeFile(`${stateFile}.part`, JSON.stringify(piece.next), { mode: 0o600 });
-      await rename(`${stateFile}.part`, stateFile);
+      await writeState(stateFile, piece.next, { mode: 0o600 });
     }
-  }
-}
-
-/**
- * Reads the checkpoint file, which records how far a log has been copied. If the file is unreadable, for
- * example after a power failure, copying restarts from the beginning of the log. Lines may then be
- * duplicated, but none are lost.
- */
-async function positionIn(stateFile: string): Promise<LogCheckpoint> {
-  try {
-    return JSON.parse(await readFile(stateFile, 'utf8')) as LogCheckpoint;
-  } catch {
-    return logStart;
   }
 }

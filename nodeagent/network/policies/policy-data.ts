@@ -3,7 +3,6 @@
  * an API server outage can enforce the last known policies. The addresses of the pods that the policies
  * select are not cached here. They arrive as EndpointSlices (service-data.ts).
  */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PeerGroup } from '../../../api/kinds/networking/policies/peer-groups.ts';
 import { NetworkPolicy } from '../../../api/kinds/resources.ts';
@@ -15,6 +14,7 @@ import { ObjectCache, type ObjectReader } from '../../../client/object-cache.ts'
 import type { Clock } from '../../../lib/clock.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { readCachedState } from '../../../lib/state-file.ts';
 import type { ServiceData } from '../service-data.ts';
 
 export interface PolicyDataOptions {
@@ -32,7 +32,7 @@ export class PolicyData {
   readonly #services: PolicyDataOptions['services'];
   readonly #file: string;
   /** The policies loaded from disk, used until the informer has synced. */
-  #copied: ObjectReader<NetworkPolicy> | undefined;
+  #copied: ObjectCache<NetworkPolicy> | undefined;
   #isCopied = true;
 
   constructor({ client, services, directory, logger, clock }: PolicyDataOptions) {
@@ -46,7 +46,11 @@ export class PolicyData {
   }
 
   async start(): Promise<void> {
-    this.#copied = await this.#readCopy();
+    const saved = await readCachedState<NetworkPolicy[]>(this.#file);
+    if (Array.isArray(saved)) {
+      this.#copied = new ObjectCache();
+      for (const policy of saved) this.#copied.set(policy);
+    }
     this.#policies.start();
   }
 
@@ -121,15 +125,5 @@ export class PolicyData {
 
   get #cache(): ObjectReader<NetworkPolicy> {
     return this.#policies.hasSynced || !this.#copied ? this.#policies.cache : this.#copied;
-  }
-
-  async #readCopy(): Promise<ObjectReader<NetworkPolicy> | undefined> {
-    try {
-      const copied = new ObjectCache<NetworkPolicy>();
-      for (const policy of JSON.parse(await readFile(this.#file, 'utf8'))) copied.set(policy);
-      return copied;
-    } catch {
-      return undefined;
-    }
   }
 }

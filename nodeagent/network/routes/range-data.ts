@@ -3,7 +3,6 @@
  * in a ConfigMap (api/kinds/nodes/node-ranges.ts). The agent caches them on disk. A machine that boots while
  * the API server is unreachable therefore still has its CIDR and routes.
  */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
@@ -19,6 +18,7 @@ import { Informer } from '../../../client/informer.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { overlap, parseRange } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { readCachedState } from '../../../lib/state-file.ts';
 
 export interface RangeDataOptions {
   client: Client;
@@ -51,7 +51,7 @@ export class RangeData {
   }
 
   async start(): Promise<void> {
-    this.#copied = await this.#readCopy();
+    this.#copied = (await readCachedState<NodeRange[]>(this.#file)) ?? [];
     // After the informer's first sync, check that the API server has the ConfigMap of node CIDRs. If it does
     // not, the CIDRs that were cached on disk are from another cluster, so discard them.
     void this.#record.whenSynced().then(() => {
@@ -121,13 +121,5 @@ export class RangeData {
   get #all(): NodeRange[] {
     const [record] = this.#record.cache.list();
     return record ? readNodeRanges(record.data) : this.#copied;
-  }
-
-  async #readCopy(): Promise<NodeRange[]> {
-    try {
-      return JSON.parse(await readFile(this.#file, 'utf8')) as NodeRange[];
-    } catch {
-      return [];
-    }
   }
 }

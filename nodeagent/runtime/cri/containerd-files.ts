@@ -1,7 +1,6 @@
 /** The file paths and process ID of the containerd instance that the node agent manages. */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { tryOrUndefined } from '../../../lib/errors.ts';
+import { readStateSync } from '../../../lib/state-file.ts';
 import type { ProcessId } from '../process-id.ts';
 
 export interface ContainerdDirectories {
@@ -18,7 +17,7 @@ export interface ContainerdDirectories {
  * started since boot.
  */
 export function knownContainerd(place: ContainerdDirectories): ProcessId | undefined {
-  return tryOrUndefined(() => JSON.parse(readFileSync(processFile(place), 'utf8')));
+  return readStateSync(processFile(place));
 }
 
 export function processFile({ runDirectory }: ContainerdDirectories): string {

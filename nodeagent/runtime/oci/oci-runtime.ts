@@ -10,21 +10,14 @@
  *
  * Invariant: the bundle is created first and deleted last, so a listing of containers never misses one.
  */
-import {
-  chmodSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, constants, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { access, open, readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { systemClock } from '../../../lib/clock.ts';
-import { ifMissing, tryOrUndefined } from '../../../lib/errors.ts';
+import { ifMissing } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { readStateSync, writeStateSync } from '../../../lib/state-file.ts';
 import { succeeds } from '../../../lib/succeeds.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import type { BoundedOutcome } from '../../bounded-command.ts';
@@ -157,9 +150,7 @@ export class OciRuntime implements Runtime {
 
   /** Records a container's runtime, so that a later agent can manage the container whatever its flags are. */
   #saveHandler(cid: string, handler: RuntimeHandler): void {
-    const file = this.#handlerFile(cid);
-    writeFileSync(`${file}.part`, JSON.stringify(handler));
-    renameSync(`${file}.part`, file);
+    writeStateSync(this.#handlerFile(cid), handler);
   }
 
   #programOf(cid: string): RuntimeProgram {
@@ -346,7 +337,7 @@ export class OciRuntime implements Runtime {
   }
 
   #identity(cid: string): ProcessId | undefined {
-    return tryOrUndefined(() => JSON.parse(readFileSync(this.#identityFile(cid), 'utf8')));
+    return readStateSync(this.#identityFile(cid));
   }
 
   /**
