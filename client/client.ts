@@ -6,6 +6,7 @@
 import type { Resource } from '../api/kinds/resources.ts';
 import type { TerminationCause } from '../api/kinds/tasks/termination-cause.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
+import type { RawOptions } from './client.ts';
 import type { ClientNodeObject } from './client-node-objects.ts';
 
 // Optional fields also accept `undefined`, for programs compiled with `exactOptionalPropertyTypes`.
@@ -288,24 +289,23 @@ export interface Client {
   /**
    * Sends a request to an arbitrary path (discovery, OpenAPI, version) and returns the parsed JSON response.
    */
-  raw(
-    path: string,
-    options?: {
-      method?: string;
-      body?: unknown;
-      accept?: string;
-      contentType?: string;
-      signal?: AbortSignal;
-      /** The request timeout in milliseconds. Defaults to the client's timeout. */
-      deadlineMs?: number;
-      /** If set, a successful response is not parsed, and the result is undefined. */
-      discardResponse?: boolean;
-    },
-  ): Promise<unknown>;
+  raw(path: string, options?: RawOptions): Promise<unknown>;
   /**
    * Sends a GET request for any API server `path` and yields the response body as it arrives. Use it for long
    * responses, such as logs and watches. `accept` sets the Accept header, for example to request the Table
    * format. An object in its place sets any request headers.
    */
   stream(path: string, signal?: AbortSignal, accept?: string | Record<string, string>): AsyncIterable<Buffer>;
+}
+
+export interface RawOptions {
+  method?: string;
+  body?: unknown;
+  accept?: string;
+  contentType?: string;
+  signal?: AbortSignal;
+  /** The request timeout in milliseconds. Defaults to the client's timeout. */
+  deadlineMs?: number;
+  /** If set, a successful response is not parsed, and the result is undefined. */
+  discardResponse?: boolean;
 }

@@ -29,6 +29,7 @@ import type {
   ObjectKey,
   Patch,
   Plan,
+  RawOptions,
   WatchParameters,
   Write,
   WriteParameters,
@@ -51,15 +52,8 @@ export interface HttpClientOptions extends Pick<Client, 'spreadMs'> {
   onWarning?: (text: string) => void;
 }
 
-interface Call {
-  method?: string;
-  body?: unknown;
-  contentType?: string;
-  accept?: string;
-  signal?: AbortSignal | undefined;
-  deadlineMs?: number;
+interface Call extends RawOptions {
   isRepeatable?: boolean;
-  discardResponse?: boolean;
 }
 
 /**
@@ -146,10 +140,7 @@ export class HttpClient implements Client {
     draft: Draft<T> | ClientNodeObject<Model>,
     parameters: WriteParameters = {},
   ): Promise<T> {
-    return (await this.#write(
-      { verb: 'create', resource, draft: wireObject(resource, draft) },
-      parameters,
-    )) as T;
+    return this.#write({ verb: 'create', resource, draft: wireObject(resource, draft) }, parameters);
   }
 
   async update<T extends KubeObject, Model = never>(
@@ -157,10 +148,7 @@ export class HttpClient implements Client {
     object: T | ClientNodeObject<Model>,
     parameters: WriteParameters = {},
   ): Promise<T> {
-    return (await this.#write(
-      { verb: 'update', resource, object: wireObject(resource, object) },
-      parameters,
-    )) as T;
+    return this.#write({ verb: 'update', resource, object: wireObject(resource, object) }, parameters);
   }
 
   async updateStatus<T extends KubeObject, Model = never>(
@@ -168,10 +156,10 @@ export class HttpClient implements Client {
     object: T | ClientNodeObject<Model>,
     parameters: WriteParameters = {},
   ): Promise<T> {
-    return (await this.#write(
+    return this.#write(
       { verb: 'update', resource, object: wireObject(resource, object), subresource: 'status' },
       parameters,
-    )) as T;
+    );
   }
 
   async patch<T extends KubeObject>(
@@ -183,8 +171,7 @@ export class HttpClient implements Client {
       ...parameters
     }: WriteParameters & { subresource?: 'status' | 'scale' | 'resize' | 'approval' } = {},
   ): Promise<T> {
-    const part = subresource ? { subresource } : {};
-    return (await this.#write({ verb: 'patch', resource, key, patch, ...part }, parameters)) as T;
+    return this.#write({ verb: 'patch', resource, key, patch, subresource }, parameters);
   }
 
   async delete<T extends KubeObject>(
@@ -192,7 +179,7 @@ export class HttpClient implements Client {
     key: ObjectKey,
     { dryRun = false, signal, ...options }: DeleteParameters = {},
   ): Promise<void> {
-    await this.#write({ verb: 'delete', resource, key, options }, { dryRun, ...(signal && { signal }) });
+    await this.#write({ verb: 'delete', resource, key, options }, { dryRun, signal });
   }
 
   async transact(writes: readonly Write[], parameters: WriteParameters = {}): Promise<KubeObject[]> {
@@ -247,10 +234,10 @@ export class HttpClient implements Client {
     this.#transport.close();
   }
 
-  #write(write: Write, parameters: WriteParameters): Promise<unknown> {
+  #write<T>(write: Write, parameters: WriteParameters): Promise<T> {
     const { path, ...call } = operationOf(write, parameters);
     const isRepeatable = parameters.dryRun === true || versionOf(write) !== undefined;
-    return this.#call(path, { ...call, signal: parameters.signal, isRepeatable });
+    return this.#call(path, { ...call, signal: parameters.signal, isRepeatable }) as Promise<T>;
   }
 
   async #call(path: string, call: Call): Promise<unknown> {

@@ -12,15 +12,12 @@
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
-import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
-import type { Random } from '../lib/random.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
-import type { Client } from './client.ts';
 import { type IndexFunction, ObjectCache, type ObjectReader } from './object-cache.ts';
 import { GuardedDelivery } from './quarantine/guarded-delivery.ts';
 import type { WorkGuard } from './quarantine/work-guard.ts';
-import { type ObjectEvent, Reflector, type ReflectorState, type Scope } from './reflector.ts';
+import { type ObjectEvent, Reflector, type ReflectorOptions, type ReflectorState } from './reflector.ts';
 
 /** A change to one object. The objects are shared with the cache and must be treated as read-only. */
 export type Change<T extends KubeObject> =
@@ -34,21 +31,13 @@ export type Change<T extends KubeObject> =
 
 export type ChangeHandler<T extends KubeObject> = (change: Change<T>) => void;
 
-export interface InformerOptions<T extends KubeObject> {
-  client: Client;
-  resource: Resource<T>;
-  scope?: Scope;
+export interface InformerOptions<T extends KubeObject> extends Omit<ReflectorOptions<T>, 'sink'> {
   /**
    * Transforms each object before it is cached, for example to drop unused fields or to freeze it in tests.
    */
   transform?: (object: T) => T;
   /** Decides which objects to withhold from the handlers because they made a process hang or crash. */
   guard?: WorkGuard | undefined;
-  pageSize?: number;
-  stallMs?: number;
-  clock?: Clock;
-  random?: Random;
-  logger?: Logger;
 }
 
 export class Informer<T extends KubeObject> {

@@ -9,7 +9,11 @@ import { withProgress } from '../../lib/terminal/progress.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { type DeleteRequest, deleteObject } from '../../operations/objects/delete.ts';
-import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
+import {
+  type Located,
+  type SelectionOptions,
+  selectedObjects,
+} from '../../operations/objects/object-source.ts';
 import { waitForObject } from '../../operations/objects/object-wait.ts';
 import { childQueuesFirst } from '../../operations/objects/queue-order.ts';
 import { fullName, shownName } from '../../operations/objects/resource-names.ts';
@@ -23,11 +27,7 @@ import { type PrintResult, severalReported } from '../output/failure.ts';
 import { parseOutputFormat } from '../output/output-format.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 
-export interface DeleteOptions extends FileOptions {
-  selector?: string;
-  fieldSelector?: string;
-  all?: boolean;
-  allNamespaces?: boolean;
+export interface DeleteOptions extends FileOptions, SelectionOptions {
   wait: boolean;
   timeout?: string;
   gracePeriod?: string;

@@ -42,7 +42,7 @@ export interface DownOptions {
   deleteVolumes?: boolean;
 }
 
-export interface DownContext {
+export interface ClusterContext {
   home: ClusterHome;
   clock: Clock;
   output: Output;
@@ -52,13 +52,13 @@ export interface DownContext {
  * Removes the local cluster. Holds a machine-wide lock during the removal, so that a concurrent `gantry up`
  * cannot create resources that the removal misses.
  */
-export function down(options: DownOptions, context: DownContext): Promise<number> {
+export function down(options: DownOptions, context: ClusterContext): Promise<number> {
   return withClusterLock(context.home, context.clock, () => removeCluster(options, context));
 }
 
 async function removeCluster(
   { keepData = false, deleteVolumes = false }: DownOptions,
-  { home, clock, output }: DownContext,
+  { home, clock, output }: ClusterContext,
 ): Promise<number> {
   if (keepData && deleteVolumes)
     throw new ApiError(

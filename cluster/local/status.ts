@@ -7,7 +7,6 @@ import { existsSync } from 'node:fs';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
 import { connect as connectWith } from '../../client/http-client.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { logFileOf } from '../component.ts';
 import { showControlPlane } from '../control-plane-status.ts';
@@ -15,16 +14,14 @@ import { isAlive, type ProcessIdentity } from '../host/process-identity.ts';
 import type { Output } from '../output.ts';
 import { readComponents } from '../supervisor.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
+import type { ClusterContext } from './down.ts';
 import { readLocalUrls, urlRows } from './host-ports/local-urls.ts';
 import { readPortStates } from './host-ports/port-states.ts';
 
 /** The timeout for each API request. */
 const deadlineMs = 5000;
 
-export interface StatusContext {
-  home: ClusterHome;
-  clock: Clock;
-  output: Output;
+export interface StatusContext extends ClusterContext {
   /**
    * Connects to the cluster of the current kubeconfig context. `gantry status` reports on that cluster if the
    * selected local cluster does not exist.

@@ -11,7 +11,6 @@ import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import { changeFile } from '../../client/access/shared-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Environment } from '../../lib/outbound/environment.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
@@ -22,7 +21,6 @@ import { reregisterNodes } from '../deleted-nodes.ts';
 import { writeJson } from '../host/json-file.ts';
 import { saveOutboundSettings } from '../host/outbound-settings.ts';
 import type { ReservedPorts } from '../host/ports.ts';
-import type { Output } from '../output.ts';
 import {
   type WaitOptions,
   waitFor,
@@ -47,6 +45,7 @@ import {
   refuseOtherUser,
 } from './cluster-home.ts';
 import { runStep } from './cluster-steps.ts';
+import type { ClusterContext } from './down.ts';
 import { examineMachine, type Machine } from './examine-machine.ts';
 import { readLocalUrls } from './host-ports/local-urls.ts';
 import { withClusterLock } from './machine-lock.ts';
@@ -62,10 +61,7 @@ import { serviceRangesOf, taskRange } from './routes.ts';
 import { showApplied } from './show.ts';
 import type { ObjectCommands, UpOptions } from './up-options.ts';
 
-export interface UpContext {
-  home: ClusterHome;
-  clock: Clock;
-  output: Output;
+export interface UpContext extends ClusterContext {
   /** The root of the Gantry installation, which contains dist/. */
   root: string;
   /**

@@ -9,18 +9,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { credentialsRecord, type RecordData } from '../../api/kinds/access/credentials-record.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
-import type { Client } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { hasCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { AgentContext } from '../agent-context.ts';
 
-export interface CredentialsWatchOptions {
-  client: Client;
+export interface CredentialsWatchOptions extends AgentContext {
   /** The directory in which the agent caches the list of revoked certificates and the state of rotations. */
   directory: string;
-  clock: Clock;
-  logger: Logger;
 }
 
 export class CredentialsWatch {

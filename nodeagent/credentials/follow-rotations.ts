@@ -21,19 +21,15 @@ import type { Renewal } from '../../client/access/certificate-renewal.ts';
 import { requestCertificate } from '../../client/access/certificate-request.ts';
 import { replaceIdentity } from '../../client/access/identity-files.ts';
 import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.ts';
-import type { Client } from '../../client/client.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
+import { sleep } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
+import type { AgentContext } from '../agent-context.ts';
 import type { ApiAccess } from '../volumes/api-access.ts';
 import type { CredentialsWatch } from './credentials-watch.ts';
 
-export interface NodeFollower {
+export interface NodeFollower extends AgentContext {
   node: string;
-  client: Client;
   credentials: Pick<CredentialsWatch, 'current' | 'follow'>;
-  clock: Clock;
-  logger: Logger;
 }
 
 /** The files that a rotation of the CA replaces on a node. */

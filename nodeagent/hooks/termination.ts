@@ -5,12 +5,11 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { logPaths } from '../logs/log-files.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
-import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
+import type { TaskRecord } from '../task/task-record.ts';
 import { taskDirectory } from '../volumes/task-directory.ts';
-import { isPlainProcess, type StartHook } from './hook.ts';
+import { isPlainProcess, type Start, type StartHook } from './hook.ts';
 
 const defaultPath = '/dev/termination-log';
 const maxMessageBytes = 4096;
@@ -29,12 +28,8 @@ export const terminationHook: StartHook = async (start) => {
   return undefined;
 };
 
-export interface TerminatedContainer {
-  node: NodeFacts;
-  record: TaskRecord;
-  container: Container;
-  containerRecord: ContainerRecord;
-  cid: string;
+export interface TerminatedContainer
+  extends Pick<Start, 'node' | 'record' | 'container' | 'containerRecord' | 'cid'> {
   exitCode: number;
 }
 

@@ -9,20 +9,13 @@ import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { splitKey } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import type { AgentContext } from '../agent-context.ts';
 import { tryStartCommand } from '../start-command.ts';
 import { familySyntax } from './ip-family.ts';
 import { useArguments } from './service-table.ts';
 import { countedPackets } from './service-use.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
-
-export interface DemandOptions {
-  client: Client;
-  clock: Clock;
-  logger: Logger;
-}
 
 const pollMs = 5_000;
 
@@ -36,7 +29,7 @@ export class Demand {
   #jobs: ReadonlyMap<string, readonly string[]> = new Map();
   #packets: ReadonlyMap<string, number> = new Map();
 
-  constructor({ client, clock, logger }: DemandOptions) {
+  constructor({ client, clock, logger }: AgentContext) {
     this.#client = client;
     this.#loop = new Loop({
       name: 'service-use',

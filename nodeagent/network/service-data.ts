@@ -9,25 +9,20 @@ import { systemNamespace } from '../../api/kinds/names.ts';
 import { peersLabel } from '../../api/kinds/networking/policies/peer-groups.ts';
 import { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
-import type { Client } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
 import { ObjectCache, type ObjectReader } from '../../client/object-cache.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { readCachedState, writeState } from '../../lib/state-file.ts';
+import type { AgentContext } from '../agent-context.ts';
 import { type LocalDns, localDnsSlices } from '../dns/local-endpoints.ts';
 import type { ServiceNames } from '../dns/zone.ts';
 
-export interface ServiceDataOptions {
-  client: Client;
+export interface ServiceDataOptions extends AgentContext {
   /** The directory that holds the on-disk copy of the Services and EndpointSlices. */
   directory: string;
   /** Returns the node's DNS server, which is the endpoint of the `kube-dns` Service. */
   localDns?: () => LocalDns;
-  logger: Logger;
-  clock: Clock;
 }
 
 interface Copy {

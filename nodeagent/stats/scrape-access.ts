@@ -9,11 +9,9 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Client } from '../../client/client.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { RecentMap } from '../../lib/recent-map.ts';
 import { TokenBuckets } from '../../lib/token-buckets.ts';
+import type { AgentContext } from '../agent-context.ts';
 
 type Subresource = 'metrics' | 'stats';
 
@@ -31,11 +29,8 @@ const refusedForMs = 30_000;
 const maxDecisions = 256;
 const reviewTimeoutMs = 5000;
 
-export interface ScrapeAccessOptions {
-  client: Pick<Client, 'raw'>;
+export interface ScrapeAccessOptions extends AgentContext {
   node: string;
-  clock: Clock;
-  logger: Logger;
 }
 
 export type ScrapeRequest = Pick<IncomingMessage, 'method' | 'url' | 'headers'> & {

@@ -1,22 +1,18 @@
 /** What the steps of `gantry doctor --test` share, and how they run a script in a task. */
 import { channel, exitCodeOf } from '../../api/meta/streams/stream-channels.ts';
-import type { Client } from '../../client/client.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { aborted, LinkedAbort } from '../../lib/linked-abort.ts';
 import { openExec } from '../tasks/open-exec.ts';
+import type { WatchContext } from '../watch/streams.ts';
 import type { OwnedRun, TestedNode } from './test-objects.ts';
 import type { TestResults } from './test-results.ts';
 
 /** How many nodes a step works on at once. */
 export const concurrency = 32;
 
-export interface TestAccess {
-  client: Client;
+export interface TestAccess extends WatchContext {
   openStream: (path: string) => Promise<ChannelSocket>;
-  clock: Clock;
-  signal: AbortSignal;
   /** Receives a description of each step as it begins. */
   onProgress: (text: string) => void;
 }

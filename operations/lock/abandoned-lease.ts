@@ -6,14 +6,10 @@
  * clock of this machine compared with that of the holder.
  */
 import { Lease } from '../../api/kinds/resources.ts';
-import type { Client } from '../../client/client.ts';
-import type { Clock } from '../../lib/clock.ts';
+import type { WatchContext } from '../watch/streams.ts';
 
-interface LeaseRequest {
-  client: Client;
-  clock: Clock;
+interface LeaseRequest extends WatchContext {
   lease: { namespace: string; name: string };
-  signal: AbortSignal;
 }
 
 /** Throws the API server's error, such as Conflict if the Lease changes meanwhile. */

@@ -5,16 +5,14 @@
  * if the Lease is deleted.
  */
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { Client } from '../../client/client.ts';
 import { LeaderElection } from '../../client/leader-election.ts';
-import { type Clock, waitAtMost } from '../../lib/clock.ts';
+import { waitAtMost } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignore, silentLogger } from '../../lib/logger.ts';
+import type { WatchContext } from '../watch/streams.ts';
 import { freeIfAbandoned } from './abandoned-lease.ts';
 
-export interface LockRequest {
-  client: Client;
-  clock: Clock;
+export interface LockRequest extends WatchContext {
   lease: { namespace: string; name: string };
   identity: string;
   ttlMs: number;

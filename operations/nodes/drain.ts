@@ -25,11 +25,11 @@ import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client, DeleteParameters } from '../../client/client.ts';
 import { evictTask } from '../../client/evict-task.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
 import { type DrainForecast, forecastDrain } from '../plan/loss-plan.ts';
 import { claimsText, type VolumeScope } from '../plan/volume-moves.ts';
 import { waitUntilSpare } from '../volumes/shared-storage-health.ts';
+import type { WatchContext } from '../watch/streams.ts';
 import { type CordonResult, setUnschedulable } from './cordon.ts';
 import { DrainMoves, type MoveEvent, type StopRule } from './drain-moves.ts';
 import { waitForImageCopies } from './registry-copies.ts';
@@ -65,9 +65,7 @@ export type DrainEvent =
   | MoveEvent
   | { type: 'blocked'; task: string; reason: string };
 
-export interface DrainContext {
-  client: Client;
-  clock: Clock;
+export interface DrainContext extends WatchContext {
   /** Aborting this signal stops the drain. The node stays cordoned. */
   signal: AbortSignal;
   onEvent: (event: DrainEvent) => void;

@@ -5,16 +5,12 @@
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Node } from '../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
-import type { Client } from '../../client/client.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { repeat } from '../../lib/poll.ts';
 import { seededRandom } from '../../lib/random.ts';
+import type { WatchContext } from '../watch/streams.ts';
 import { failures } from './select-load.ts';
 
-interface Failing {
-  client: Client;
-  clock: Clock;
-  signal: AbortSignal;
+interface Failing extends WatchContext {
   /** The replay speed: how many seconds of the trace are replayed in one real second. */
   speed: number;
   seed: number;

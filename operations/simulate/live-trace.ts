@@ -14,18 +14,16 @@ import { bandOf } from '../../api/kinds/scheduling/priority-bands.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client, Draft, Write } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import { sleep } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
 import type { SimTask } from '../../scheduler/sim/trace.ts';
+import type { WatchContext } from '../watch/streams.ts';
 import { readNodesFile } from './input-files.ts';
 import { failMachines } from './live-failures.ts';
 import { LiveMeter, type LiveSummary } from './live-meter.ts';
 import { chosenLoad, type LoadChoice } from './select-load.ts';
 
-export interface LiveTraceOptions extends LoadChoice {
-  client: Client;
-  clock: Clock;
-  signal: AbortSignal;
+export interface LiveTraceOptions extends LoadChoice, WatchContext {
   /**
    * The path of a file that defines simulated nodes. The nodes are added to the cluster while the trace is
    * replayed.

@@ -12,16 +12,12 @@ import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import type { Client } from '../../client/client.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { waitForObject } from '../objects/object-wait.ts';
 import type { ExecTarget } from '../tasks/open-exec.ts';
+import type { WatchContext } from '../watch/streams.ts';
 import { accessTask, mountPathOf, type Owner, root } from './claim-access-task.ts';
 
-export interface AccessRequest {
-  client: Client;
-  clock: Clock;
-  signal: AbortSignal;
+export interface AccessRequest extends WatchContext {
   namespace: string;
   claim: string;
   /** A path within the volume. */

@@ -3,8 +3,8 @@ import { VolumeMove } from '../../api/kinds/resources.ts';
 import { claimKeysOfMove, isMoveFinished } from '../../api/kinds/storage/move-rules.ts';
 import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
+import type { WatchContext } from '../watch/streams.ts';
 
 export interface MoveRequest {
   namespace: string;
@@ -13,9 +13,7 @@ export interface MoveRequest {
   node?: string | undefined;
 }
 
-export interface MoveContext {
-  client: Client;
-  clock: Clock;
+export interface MoveContext extends WatchContext {
   /** Aborting this signal stops the wait. The move continues. */
   signal: AbortSignal;
   onProgress: (move: VolumeMove) => void;

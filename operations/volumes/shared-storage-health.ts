@@ -11,9 +11,9 @@ import {
   reasonToKeep,
   type SharedHealth,
 } from '../../controllers/storage/shared-storage/spare-nodes.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { addToGroup } from '../../lib/group-by.ts';
 import { poll } from '../../lib/poll.ts';
+import type { WatchContext } from '../watch/streams.ts';
 
 export { readSharedHealth, type SharedHealth };
 
@@ -67,10 +67,7 @@ export async function failingDaemons(client: Client): Promise<string[]> {
   );
 }
 
-export interface SpareWait {
-  client: Client;
-  clock: Clock;
-  signal: AbortSignal;
+export interface SpareWait extends WatchContext {
   timeoutMs: number;
   /** Called with a message whenever the reason for waiting changes. */
   onWait: (message: string) => void;

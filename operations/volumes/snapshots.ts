@@ -5,14 +5,10 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { wholeUnits } from '../../api/meta/quantity.ts';
-import type { Client } from '../../client/client.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { waitForObject } from '../objects/object-wait.ts';
+import type { WatchContext } from '../watch/streams.ts';
 
-export interface CopyScope {
-  client: Client;
-  clock: Clock;
-  signal: AbortSignal;
+export interface CopyScope extends WatchContext {
   namespace: string;
 }
 

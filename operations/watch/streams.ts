@@ -26,7 +26,7 @@ import type { Clock } from '../../lib/clock.ts';
 export interface WatchContext {
   client: Client;
   clock: Clock;
-  /** Aborting this signal ends the stream. */
+  /** Aborting this signal ends the operation's streams and waits. */
   signal: AbortSignal;
 }
 

@@ -7,9 +7,9 @@ import type { ControllersStatus } from '../../api/kinds/health/evidence.ts';
 import { isKind } from '../../api/kinds/health/related.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { Service } from '../../api/kinds/resources.ts';
-import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import type { NamespaceScope } from '../objects/task-name.ts';
 import { failingContainer } from './causes/tasks.ts';
 import { jobOf } from './dependencies/connections.ts';
 import { readLog } from './evidence.ts';
@@ -18,12 +18,8 @@ import { type ContainerLog, type Kind, ObjectGraph } from './object-graph.ts';
 import { ObjectReader } from './read-objects.ts';
 import { hiddenLogNote, safeLine, secretValuesOf } from './redaction.ts';
 
-export interface InvestigationScope extends ControllersStatus {
-  client: Client;
+export interface InvestigationScope extends ControllersStatus, NamespaceScope {
   clock: Clock;
-  namespace: string;
-  /** Empty if suggested commands need not name the namespace. */
-  namespaceFlag?: string | undefined;
 }
 
 const maxNamespaces = 8;

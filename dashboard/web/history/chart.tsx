@@ -9,10 +9,10 @@ import { shownTheme } from '../state/preferences.ts';
 import { timeText } from '../ui/time-text.ts';
 import type { Line, Mark } from './measured-lines.ts';
 import { markerWidth, plotOptions } from './plot-options.ts';
-import { afterKey, type Range } from './range.ts';
-import { addTouchGestures } from './touch.ts';
+import { afterKey } from './range.ts';
+import { addTouchGestures, type Shown } from './touch.ts';
 
-export interface ChartProps {
+export interface ChartProps extends Shown {
   title: string;
   times: readonly number[];
   lines: readonly Line[];
@@ -24,9 +24,6 @@ export interface ChartProps {
   marks: readonly Mark[];
   /** Formats a value with its unit. */
   format: (value: number) => string;
-  range: Range;
-  whole: Range;
-  choose: (range: Range) => void;
 }
 
 const height = 170;

@@ -1,7 +1,7 @@
 /** Touch gestures on a chart: one finger pans, and two fingers zoom. Vertical swipes still scroll the page. */
 import { moved, type Range, zoomed } from './range.ts';
 
-interface Shown {
+export interface Shown {
   range: Range;
   whole: Range;
   choose: (range: Range) => void;

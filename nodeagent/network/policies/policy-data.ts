@@ -11,19 +11,15 @@ import { replaceFile } from '../../../client/access/shared-file.ts';
 import type { Client } from '../../../client/client.ts';
 import { Informer } from '../../../client/informer.ts';
 import { ObjectCache, type ObjectReader } from '../../../client/object-cache.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { readCachedState } from '../../../lib/state-file.ts';
+import type { AgentContext } from '../../agent-context.ts';
 import type { ServiceData } from '../service-data.ts';
 
-export interface PolicyDataOptions {
-  client: Client;
+export interface PolicyDataOptions extends AgentContext {
   services: Pick<ServiceData, 'isKnown' | 'slicesOfPeers' | 'onChange'>;
   /** The directory that holds the on-disk copy of the policies. */
   directory: string;
-  logger: Logger;
-  clock: Clock;
 }
 
 export class PolicyData {

@@ -13,15 +13,12 @@ import {
 } from '../../../api/kinds/nodes/node-ranges.ts';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
 import { replaceFile } from '../../../client/access/shared-file.ts';
-import type { Client } from '../../../client/client.ts';
 import { Informer } from '../../../client/informer.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { overlap, parseRange } from '../../../lib/ip-address.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { readCachedState } from '../../../lib/state-file.ts';
+import type { AgentContext } from '../../agent-context.ts';
 
-export interface RangeDataOptions {
-  client: Client;
+export interface RangeDataOptions extends AgentContext {
   /** The node's name. */
   node: string;
   /**
@@ -30,8 +27,6 @@ export interface RangeDataOptions {
   given?: readonly string[] | undefined;
   /** The directory in which the agent caches each node's task CIDRs. */
   directory: string;
-  logger: Logger;
-  clock: Clock;
 }
 
 export class RangeData {

@@ -224,11 +224,7 @@ interface Filter {
 }
 type Nothing = Record<string, never>;
 
-export interface ListedContainer extends OfSandbox {
-  id: string;
-  state: number;
-  labels: Record<string, string>;
-}
+export interface ListedContainer extends OfSandbox, ListedSandbox {}
 
 export interface ListedSandbox {
   id: string;

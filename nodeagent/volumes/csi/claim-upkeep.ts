@@ -4,12 +4,10 @@
  */
 import { PersistentVolume } from '../../../api/kinds/resources.ts';
 import { storageBytes, usedBytesAnnotation } from '../../../api/kinds/storage/volume-size.ts';
-import type { Client } from '../../../client/client.ts';
 import type { EventRecorder } from '../../../client/event-recorder.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import type { AgentContext } from '../../agent-context.ts';
 import type { ClaimStats } from '../../stats/claim-usage.ts';
 import type { VolumeUse } from '../mounter.ts';
 import { isWorthReporting } from '../size-reports.ts';
@@ -21,15 +19,12 @@ import type { KubeletPaths } from './kubelet-paths.ts';
 import { expandIfNeeded } from './node-expansion.ts';
 import { isReadOnly, sourceOf, stagedAt, targetPathOf } from './publish-request.ts';
 
-export interface ClaimUpkeepOptions {
-  client: Client;
+export interface ClaimUpkeepOptions extends AgentContext {
   mounter: Pick<CsiMounter, 'persistentUses' | 'reportInUse'>;
   mounts: () => Pick<VolumeMounts, 'whileInUse'>;
   drivers: Pick<DriverRegistry, 'plugin'>;
   paths: KubeletPaths;
   events: Pick<EventRecorder, 'record'>;
-  clock: Clock;
-  logger: Logger;
 }
 
 interface VolumeState {

@@ -11,25 +11,20 @@ import { type FSWatcher, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { csiVolumeType } from '../../../api/kinds/tasks/volume-types/csi.ts';
 import { csiDriverNameError } from '../../../api/meta/names.ts';
-import type { Client } from '../../../client/client.ts';
 import type { EventRecorder } from '../../../client/event-recorder.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { backoffMs, Loop } from '../../../lib/loop.ts';
+import type { AgentContext } from '../../agent-context.ts';
 import { watchDirectory } from '../../watch-directory.ts';
 import { machinePath, pluginRegistryPath } from '../host-root.ts';
 import { type Plugin, type PluginInfo, pluginAt } from './csi-api.ts';
 import { type NodeDriver, publishDrivers } from './csi-node.ts';
 
-export interface DriverRegistryOptions {
+export interface DriverRegistryOptions extends AgentContext {
   node: string;
   hostRoot: string;
-  client: Client;
   events: Pick<EventRecorder, 'record'>;
-  clock: Clock;
-  logger: Logger;
   /** The timeout of each call. Defaults to the kubelet's two minutes. */
   timeoutMs?: number;
 }

@@ -9,14 +9,13 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { Task } from '../../../api/kinds/resources.ts';
-import type { Client } from '../../../client/client.ts';
 import { Informer } from '../../../client/informer.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { isWithin } from '../../../lib/platform.ts';
 import type { PackedUpload } from '../../run/pack-upload.ts';
+import type { WatchContext } from '../../watch/streams.ts';
 import { withKeptClaims } from '../bind-claims.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
@@ -28,8 +27,7 @@ import { keepsFiles, ServiceSync, type SyncOptions } from './service-sync.ts';
 import { type FileChange, TreeWatcher } from './tree-watcher.ts';
 import { toolPath, watchAnnotation, withWatchedJobs } from './watched-jobs.ts';
 
-export interface WatchRequest extends Pick<SyncOptions, 'exec'> {
-  client: Client;
+export interface WatchRequest extends Pick<SyncOptions, 'exec'>, WatchContext {
   namespace: string;
   tools: PackedUpload | undefined;
   /** Builds and applies, and throws if that fails. `rebuilt` is unset the first time, when all images are needed. */
@@ -38,9 +36,7 @@ export interface WatchRequest extends Pick<SyncOptions, 'exec'> {
   onWatching(): void;
   onTask(task: Task): void;
   report(service: string, message: string, isProblem?: boolean): void;
-  clock: Clock;
   logger: Logger;
-  signal: AbortSignal;
 }
 
 interface Watched {
