@@ -133,11 +133,7 @@ export class EventRecorder {
     this.#logger = options.logger ?? stderrLogger;
     this.#buckets = new TokenBuckets({ clock, burst, refillMs: refillSeconds * 1000 });
     this.#similar = new SimilarEvents({ clock, ...similar });
-    this.#queue = new WorkQueue({
-      clock,
-      ...(random ? { random } : {}),
-      backoff: { baseMs: 100, maxMs: 10_000 },
-    });
+    this.#queue = new WorkQueue({ clock, random, backoff: { baseMs: 100, maxMs: 10_000 } });
   }
 
   get idle(): boolean {

@@ -211,12 +211,7 @@ export class HttpClient implements Client {
     const given = typeof accept === 'string' ? { accept } : accept;
     const headers = { accept: '*/*', ...given, 'user-agent': this.#userAgent, [storedFormHeader]: '1' };
     try {
-      const answer = await this.#transport.stream({
-        method: 'GET',
-        path,
-        headers,
-        ...(signal && { signal }),
-      });
+      const answer = await this.#transport.stream({ method: 'GET', path, headers, signal });
       if (answer.status >= 300) throw errorOf({ ...answer, body: await readAll(answer.chunks) });
       yield* answer.chunks;
     } catch (error) {

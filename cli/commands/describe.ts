@@ -125,10 +125,7 @@ async function bodyOf({ client }: Session, object: AnyObject, nowMs: number): Pr
       return describeTask(object as Task, nowMs);
     case 'gantry.dev/v1/Job': {
       const labelSelector = `${jobNameLabel}=${name}`;
-      const { items } = await client.list(Task, {
-        labelSelector,
-        ...(namespace === undefined ? {} : { namespace }),
-      });
+      const { items } = await client.list(Task, { labelSelector, namespace });
       return describeJob(object as Job, items, nowMs);
     }
     case 'gantry.dev/v1/CronJob':
@@ -180,10 +177,7 @@ async function eventsOf({ client }: Session, { kind, metadata }: AnyObject): Pro
   const { name, uid, namespace } = metadata;
   const terms = [`involvedObject.kind=${kind}`, `involvedObject.name=${name}`];
   try {
-    const { items } = await client.list(Event, {
-      fieldSelector: terms.join(','),
-      ...(namespace === undefined ? {} : { namespace }),
-    });
+    const { items } = await client.list(Event, { fieldSelector: terms.join(','), namespace });
     return items.filter(
       ({ involvedObject }) =>
         !involvedObject.uid || involvedObject.uid === uid || involvedObject.uid === name,

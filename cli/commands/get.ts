@@ -86,9 +86,9 @@ function queriesOf({ resource, names }: Target, session: Session, options: GetOp
     resource,
     pageSize: Number(options.chunkSize),
     ...(options.allNamespaces || !resource.namespaced ? {} : { namespace: session.namespace }),
-    ...(options.selector === undefined ? {} : { labelSelector: options.selector }),
-    ...(options.fieldSelector === undefined ? {} : { fieldSelector: options.fieldSelector }),
-    ...(options.at === undefined ? {} : { at: options.at }),
+    labelSelector: options.selector,
+    fieldSelector: options.fieldSelector,
+    at: options.at,
   };
   return names.length === 0 ? [query] : names.map((name) => ({ ...query, name }));
 }

@@ -39,10 +39,7 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
     );
   return eachReported(context, objects, async ({ resource, key }) => {
     const before = await session.client.get(resource, key);
-    const parameters = {
-      ...writeParameters(options, 'kubectl-patch'),
-      ...(subresource === undefined ? {} : { subresource }),
-    };
+    const parameters = { ...writeParameters(options, 'kubectl-patch'), subresource };
     const replaced = await withListsReplaced(session.client, { resource, key }, change, parameters);
     const object = await patched(session.client, { resource, key }, change, parameters);
     const lists = replaced ? differingLists(change.body, [object, replaced]) : [];

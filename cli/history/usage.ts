@@ -149,15 +149,7 @@ function finishedTaskRun({
 }: JournalEntry): TaskRun[] {
   if (what !== 'Ended' || startTime === undefined || !reserved) return [];
   const whose = { ...(namespace ? { namespace } : {}), ...(job ? { job } : {}), ...(queue ? { queue } : {}) };
-  return [
-    {
-      ...whose,
-      startMs: Date.parse(startTime),
-      endMs: Date.parse(time),
-      reserved,
-      ...(used ? { used } : {}),
-    },
-  ];
+  return [{ ...whose, startMs: Date.parse(startTime), endMs: Date.parse(time), reserved, used }];
 }
 
 function runningTaskRun(task: Task, nowMs: number): TaskRun[] {

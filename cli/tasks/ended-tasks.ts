@@ -33,11 +33,7 @@ export async function endedTasks(
       restartCount: 0,
       state: { terminated: { exitCode: 0 } },
     }));
-    const status = {
-      phase: 'Succeeded',
-      containerStatuses,
-      ...(startTime === undefined ? {} : { startTime }),
-    };
+    const status = { phase: 'Succeeded', containerStatuses, startTime };
     ended.push({ metadata: { namespace, name, uid }, spec, status } as Task);
   }
   return ended;

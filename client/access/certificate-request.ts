@@ -108,12 +108,7 @@ export async function requestCertificate(
     CertificateSigningRequest,
     {
       metadata: { generateName: 'csr-' },
-      spec: {
-        request,
-        signerName: signer,
-        usages: [...usages],
-        ...(seconds === undefined ? {} : { expirationSeconds: seconds }),
-      },
+      spec: { request, signerName: signer, usages: [...usages], expirationSeconds: seconds },
     },
     { signal },
   );

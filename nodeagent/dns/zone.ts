@@ -236,13 +236,7 @@ function targetOf(
   { addresses: [address = ''], hostname, hints, targetRef }: Endpoint,
   ports: readonly EndpointPort[],
 ): Target {
-  return {
-    host: hostname ?? writtenWithDashes(address),
-    task: targetRef?.name,
-    address,
-    ports,
-    ...(hints ? { hints } : {}),
-  };
+  return { host: hostname ?? writtenWithDashes(address), task: targetRef?.name, address, ports, hints };
 }
 
 /**

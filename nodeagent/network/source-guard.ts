@@ -116,13 +116,7 @@ export class SourceGuard {
   constructor(options: SourceGuardOptions) {
     this.#options = options;
     const { clock, logger } = options;
-    this.#loop = new Loop({
-      name: 'source-guard',
-      step: () => this.#resync(),
-      intervalMs,
-      ...(clock ? { clock } : {}),
-      logger,
-    });
+    this.#loop = new Loop({ name: 'source-guard', step: () => this.#resync(), intervalMs, clock, logger });
   }
 
   /** The reason why spoofing protection is not active, or undefined if it is. */

@@ -232,11 +232,7 @@ export class OvercommitManager {
       ownersBytes: used - overcommitted.reduce((sum, guest) => sum + guest.memoryBytes, 0),
       requestedBytes: requestsOf(live)['memory'] ?? 0,
     };
-    const back = evictionForMemory(now, {
-      overcommitted,
-      reserveBytes,
-      ...(this.#before ? { before: this.#before } : {}),
-    });
+    const back = evictionForMemory(now, { overcommitted, reserveBytes, before: this.#before });
     this.#before = now;
     if (!back) return;
     this.#stopOfferingMemory();

@@ -31,10 +31,5 @@ export async function openRuntime(
   if (driver === 'unconfined' || !cgroups) return new UnconfinedRuntime(place);
   const { CriRuntime } = await import('./cri/cri-runtime.ts');
   if (criEndpoint) await (await import('./cri/engine-settings.ts')).checkEngine(criEndpoint);
-  return new CriRuntime({
-    ...place,
-    cgroups,
-    privateFiles: startScan(),
-    ...(criEndpoint ? { endpoint: criEndpoint } : {}),
-  });
+  return new CriRuntime({ ...place, cgroups, privateFiles: startScan(), endpoint: criEndpoint });
 }

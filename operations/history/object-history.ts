@@ -20,8 +20,7 @@ export async function* versionsOf(client: Client, located: Located): AsyncGenera
   const recorded = await recordedVersions(client, located);
   if (recorded) return yield* recorded;
   const { namespace } = located.key;
-  const scope = namespace === undefined ? {} : { namespace };
-  const { metadata } = await client.list(located.resource, { ...scope, limit: 1 });
+  const { metadata } = await client.list(located.resource, { namespace, limit: 1 });
   const at = (revision: number): Promise<Version | undefined> => versionAt(client, located, revision);
   let version = await at(Number(metadata.resourceVersion));
   while (version) {

@@ -55,17 +55,14 @@ export async function fetchObjects(
   query: ObjectQuery,
 ): Promise<Fetched[]> {
   const { resource, name, namespace, labelSelector, fieldSelector, pageSize = 500 } = query;
-  const scope = namespace === undefined ? {} : { namespace };
+  const when = historicalReadParameters(query);
   if (name !== undefined)
-    return [
-      { resource, object: await client.get(resource, { ...scope, name }, historicalReadParameters(query)) },
-    ];
+    return [{ resource, object: await client.get(resource, { namespace, name }, when) }];
+  const selection = { namespace, labelSelector, fieldSelector };
   const { items } = await listAllPages(client, resource, {
-    ...scope,
-    labelSelector,
-    fieldSelector,
+    ...selection,
+    ...when,
     limit: Math.max(pageSize, 0),
-    ...historicalReadParameters(query),
   });
   return items.map((object) => ({ resource, object }));
 }
@@ -121,11 +118,6 @@ async function selectedOf(
   }
   if (!selects)
     throw new UsageError(`specify the ${resource.plural} by name, with -l SELECTOR or with --all`);
-  const found = await fetchObjects(session, {
-    resource,
-    ...scope,
-    ...(selector === undefined ? {} : { labelSelector: selector }),
-    ...(fieldSelector === undefined ? {} : { fieldSelector }),
-  });
+  const found = await fetchObjects(session, { resource, ...scope, labelSelector: selector, fieldSelector });
   return found.map(({ object }) => ({ resource, key: object.metadata }));
 }

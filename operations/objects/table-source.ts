@@ -59,7 +59,7 @@ function pagePath(query: Query, from: string | undefined): string {
   const { resource, name, namespace, wholeObjects = false, pageSize = 500 } = query;
   const includeObject = wholeObjects ? 'Object' : undefined;
   if (name !== undefined)
-    return withQuery(objectPath(resource, { ...scopeOf(query), name }), {
+    return withQuery(objectPath(resource, { namespace: query.namespace, name }), {
       includeObject,
       ...historicalReadParameters(query),
     });
@@ -71,10 +71,6 @@ function pagePath(query: Query, from: string | undefined): string {
     // page. For later pages, the continue token already encodes it.
     ...(from === undefined ? historicalReadParameters(query) : { continue: from }),
   });
-}
-
-function scopeOf({ namespace }: Query): { namespace?: string } {
-  return namespace === undefined ? {} : { namespace };
 }
 
 function selectorsOf({ labelSelector, fieldSelector }: Query): Record<string, string | undefined> {

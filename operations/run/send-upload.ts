@@ -26,10 +26,7 @@ export async function sendUpload(
   { objects }: PackedUpload,
   onProgress: (progress: UploadProgress) => void = () => {},
 ): Promise<number> {
-  const list = await client.raw(collectionPath(Upload, namespace), {
-    accept: metadataOnly,
-    ...(signal && { signal }),
-  });
+  const list = await client.raw(collectionPath(Upload, namespace), { accept: metadataOnly, signal });
   const stored = new Set((list as { items: KubeObject[] }).items.map(({ metadata }) => metadata.name));
   const missing = objects.filter(({ name }) => !stored.has(name));
   const missingBytes = missing.reduce((sum, part) => sum + bytesOf(part), 0);

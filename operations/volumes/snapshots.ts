@@ -29,10 +29,7 @@ export async function createSnapshot(
       namespace,
       name: name ?? `${claim.slice(0, 230)}-${compactTimestamp(clock.now()).toLowerCase()}`,
     },
-    spec: {
-      source: { persistentVolumeClaimName: claim },
-      ...(snapshotClass === undefined ? {} : { volumeSnapshotClassName: snapshotClass }),
-    },
+    spec: { source: { persistentVolumeClaimName: claim }, volumeSnapshotClassName: snapshotClass },
   });
 }
 

@@ -15,8 +15,7 @@ export interface WorkflowKey {
 
 /** Runs the failed steps again, and with `from` that step too, followed by the steps that depend on them. */
 export async function retryWorkflow(client: Client, key: WorkflowKey, from?: string): Promise<Workflow> {
-  const body = from === undefined ? {} : { from };
-  return (await client.raw(actionPath(key, 'retry'), { method: 'POST', body })) as Workflow;
+  return (await client.raw(actionPath(key, 'retry'), { method: 'POST', body: { from } })) as Workflow;
 }
 
 export async function stopWorkflow(client: Client, key: WorkflowKey): Promise<Workflow> {

@@ -13,10 +13,7 @@ export const image: VolumePlugin<'image'> = {
     async prepare(volume, { pullImage }) {
       if (await pulledImage(volume)) return undefined;
       const { name, record, source } = volume;
-      const result = await pullImage({
-        image: source.reference,
-        ...(source.pullPolicy ? { policy: source.pullPolicy } : {}),
-      });
+      const result = await pullImage({ image: source.reference, policy: source.pullPolicy });
       if (result.state === 'waiting') return { ...result, message: `volume ${name}: ${result.message}` };
       record.volumeImages = { ...record.volumeImages, [name]: result.image.digest };
       return undefined;
