@@ -6,7 +6,6 @@
 import type { Resource } from '../api/kinds/resources.ts';
 import type { TerminationCause } from '../api/kinds/tasks/termination-cause.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
-import type { RawOptions } from './client.ts';
 import type { ClientNodeObject } from './client-node-objects.ts';
 
 // Optional fields also accept `undefined`, for programs compiled with `exactOptionalPropertyTypes`.

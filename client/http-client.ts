@@ -15,6 +15,7 @@ import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta
 import { patchTypes } from '../api/meta/patch-types.ts';
 import { storedFormHeader } from '../api/meta/stored-form.ts';
 import { systemClock } from '../lib/clock.ts';
+import { tryOrUndefined } from '../lib/errors.ts';
 import { readAll } from '../lib/read-all.ts';
 import { type ClientNodeConfig, fromClientNodeConfig } from './access/client-node-config.ts';
 import type { ClusterConfig } from './access/cluster-config.ts';
@@ -345,12 +346,8 @@ function errorOf(answer: TransportAnswer): ApiError {
  */
 function statusOf(body: Buffer): Partial<Status> {
   const text = body.toString();
-  try {
-    const answer = JSON.parse(text) as Partial<Status> | null;
-    if (answer?.kind === 'Status') return answer;
-  } catch {
-    // The body is not JSON, so use its text as the error message.
-  }
+  const answer = tryOrUndefined<Partial<Status> | null>(() => JSON.parse(text));
+  if (answer?.kind === 'Status') return answer;
   return text.trim() === '' ? {} : { message: text.trim().slice(0, 500) };
 }
 

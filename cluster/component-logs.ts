@@ -31,10 +31,7 @@ export function boundLogs(
  * existing `<file>.1` is overwritten.
  */
 export async function boundLog(file: string, maxBytes: number): Promise<void> {
-  const size = await stat(file).then(
-    (found) => found.size,
-    () => 0,
-  );
+  const { size } = await stat(file).catch(() => ({ size: 0 }));
   if (size <= maxBytes) return;
   await copyFile(file, `${file}.1`).catch((error: NodeJS.ErrnoException) => {
     // If the copy fails because the disk is full, truncate the log file anyway. Freeing space matters more

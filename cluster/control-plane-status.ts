@@ -18,6 +18,7 @@ import type { Client } from '../client/client.ts';
 import { masterLease } from '../client/framework/master-address.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
+import { readAll } from '../lib/read-all.ts';
 import { formatTable } from '../lib/terminal/table.ts';
 import type { Output } from './output.ts';
 import { quarantineMessages } from './quarantine-status.ts';
@@ -179,7 +180,6 @@ async function nodes(client: Client, hasControllers: boolean): Promise<Row> {
 
 /** Returns the API server's warnings, which are the lines of /readyz that begin with `[!]`. */
 async function warningsOf(client: Client): Promise<string[]> {
-  let text = '';
-  for await (const chunk of client.stream('/readyz?verbose')) text += chunk.toString();
+  const text = String(await readAll(client.stream('/readyz?verbose')));
   return [...text.matchAll(/^\[!\]\S+ warning: (.*)$/gm)].map(([, warning = '']) => warning);
 }

@@ -6,6 +6,7 @@
  * Invariant: a heartbeat that cannot be written is removed, so that a full disk never looks like a hang.
  */
 import { openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { tryOrUndefined } from './errors.ts';
 
 /** The environment variable with which the supervisor names the file. */
 export const heartbeatVariable = 'GANTRY_HEARTBEAT_FILE';
@@ -95,12 +96,10 @@ export class Heartbeat {
 
 /** Returns undefined if the process has written no heartbeat, or is overwriting it at this moment. */
 export function readHeartbeat(file: string, pid: number): HeartbeatRecord | undefined {
-  try {
-    const record = JSON.parse(readFileSync(file, 'utf8').split('\n', 1)[0]!) as HeartbeatRecord;
-    return record.pid === pid ? record : undefined;
-  } catch {
-    return undefined;
-  }
+  const record = tryOrUndefined<HeartbeatRecord>(() =>
+    JSON.parse(readFileSync(file, 'utf8').split('\n', 1)[0]!),
+  );
+  return record?.pid === pid ? record : undefined;
 }
 
 export function removeHeartbeat(file: string): void {

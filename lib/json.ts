@@ -1,5 +1,6 @@
 /** Functions for parsed JSON and YAML. */
 import { parseBoundedJson } from './bounded-reader.ts';
+import { tryOrUndefined } from './errors.ts';
 
 export type JsonObject = Record<string, unknown>;
 
@@ -10,11 +11,7 @@ export function isJsonObject(value: unknown): value is JsonObject {
 
 /** Parses JSON. Returns undefined if it is missing, invalid or too complex. The type `T` is not checked. */
 export function tryParseJson<T = unknown>(json: { toString(): string } | undefined): T | undefined {
-  try {
-    return json === undefined ? undefined : parseBoundedJson<T>(json);
-  } catch {
-    return undefined;
-  }
+  return json === undefined ? undefined : tryOrUndefined(() => parseBoundedJson<T>(json));
 }
 
 /** Deep-copies a JSON value. Several times faster than structuredClone for small objects. */

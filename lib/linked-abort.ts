@@ -36,3 +36,10 @@ export function aborted(signal: AbortSignal): Promise<void> {
     else signal.addEventListener('abort', () => resolve(), { once: true });
   });
 }
+
+/** Waits for work that cannot be cancelled. Rejects with the signal's reason if the signal aborts first. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  const wait = new LinkedAbort(signal);
+  const givenUp = aborted(wait.signal).then(() => Promise.reject(signal.reason));
+  return Promise.race([work, givenUp]).finally(() => wait.release());
+}

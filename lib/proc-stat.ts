@@ -1,6 +1,7 @@
 /** Reads /proc/PID/stat, as described in proc(5). */
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { tryOrUndefined } from './errors.ts';
 
 export interface ProcStat {
   /** The process state: `R` running, `S` sleeping, `T` stopped, `Z` zombie, `X` dead, and others. */
@@ -31,11 +32,7 @@ export function mainThreadStatSync(pid: number): ProcStat | undefined {
 }
 
 function readStatSync(file: string): ProcStat | undefined {
-  try {
-    return parseProcStat(readFileSync(file, 'latin1'));
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => parseProcStat(readFileSync(file, 'latin1')));
 }
 
 /** Like `procStatSync`, for scans of many processes that must not block the event loop. */

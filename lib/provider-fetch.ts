@@ -5,6 +5,7 @@
 import type { IncomingMessage } from 'node:http';
 import { messageOf } from './errors.ts';
 import { sendOutbound } from './outbound/request.ts';
+import { readBounded } from './read-all.ts';
 
 const maxResponseBytes = 1024 * 1024;
 const defaultTimeoutMs = 10_000;
@@ -58,17 +59,11 @@ export function providerFetch({
 }
 
 async function responseOf(incoming: IncomingMessage): Promise<Response> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of incoming as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > maxResponseBytes)
-      throw new Error(`the response exceeds the limit of ${maxResponseBytes} bytes`);
-    chunks.push(chunk);
-  }
+  const tooLarge = (): Error => new Error(`the response exceeds the limit of ${maxResponseBytes} bytes`);
+  const body = await readBounded(incoming, maxResponseBytes, tooLarge);
   const { statusCode: status = 500 } = incoming;
   const headers = new Headers();
   for (const [name, values = []] of Object.entries(incoming.headersDistinct))
     for (const value of values) headers.append(name, value);
-  return new Response(status === 204 || status === 304 ? null : Buffer.concat(chunks), { status, headers });
+  return new Response(status === 204 || status === 304 ? null : new Uint8Array(body), { status, headers });
 }

@@ -4,6 +4,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../lib/errors.ts';
+import { readAll } from '../../lib/read-all.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { decodeLeniently } from '../../lib/text-encoding.ts';
@@ -55,10 +56,9 @@ export const rotateKeys: CommandFunction = async (context) => {
 
 export const saveKeys: CommandFunction = async (context, [file = '']) => {
   const { client } = await context.session();
-  const chunks: Buffer[] = [];
-  for await (const chunk of client.stream(`${path}/content`, context.signal)) chunks.push(chunk);
+  const content = await readAll(client.stream(`${path}/content`, context.signal));
   // Never overwrite a file: it may be readable by other users, or hold the keys of another cluster.
-  await writeFile(file, Buffer.concat(chunks), { mode: 0o600, flag: 'wx' }).catch(throwKeyFileError);
+  await writeFile(file, content, { mode: 0o600, flag: 'wx' }).catch(throwKeyFileError);
   context.io.out(`keys saved to ${file}; anyone with this file and a backup can read all Secrets\n`);
   return 0;
 };

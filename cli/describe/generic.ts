@@ -23,9 +23,8 @@ export function metadataEntries({ kind, metadata }: KubeObject, nowMs: number): 
 }
 
 function withoutLastApplied(annotations: Record<string, string> = {}): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(annotations).filter(([key]) => key !== 'kubectl.kubernetes.io/last-applied-configuration'),
-  );
+  const { 'kubectl.kubernetes.io/last-applied-configuration': _lastApplied, ...others } = annotations;
+  return others;
 }
 
 export function describeAny(object: AnyObject, nowMs: number): Entry[] {

@@ -2,6 +2,7 @@
 import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import type { ContainerState, ContainerStatus, Pending, Task } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
+import { shellWord } from '../../lib/shell-quote.ts';
 import { conditionEntries } from './conditions.ts';
 import { inputEntries } from './container-inputs.ts';
 import { metadataEntries } from './generic.ts';
@@ -140,9 +141,4 @@ function placementEntries({ nodeSelector = {}, tolerations = [] }: Task['spec'])
 export function amounts(list: Readonly<Record<string, string>> = {}): string | undefined {
   const texts = Object.entries(list).map(([resource, quantity]) => `${resource} ${quantity}`);
   return texts.length === 0 ? undefined : texts.join(', ');
-}
-
-/** Quotes an argument for a shell, but only if it contains special characters. */
-function shellWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

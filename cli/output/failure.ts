@@ -3,6 +3,7 @@
  * a usage error).
  */
 import { ApiError, type Cause } from '../../api/meta/api-error.ts';
+import { hasCode, firstLineOf } from '../../lib/errors.ts';
 import { isWindows } from '../../lib/platform.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -24,27 +25,20 @@ export function failureText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const causes = error instanceof ApiError ? (error.details.causes ?? []) : [];
   if (causes.length === 0)
-    return isRefused(error.cause) ? `${error.message}\n${notRunningHint}` : error.message;
+    return hasCode(error.cause, 'ECONNREFUSED') ? `${error.message}\n${notRunningHint}` : error.message;
   const { reason, details } = error as ApiError;
   // The message of an Invalid error repeats all causes in one long line. Print a short heading and list the
   // causes instead.
   const isLong = reason === 'Invalid' && details.kind && details.name;
-  const head = isLong ? `${details.kind} "${details.name}" is not valid` : firstLine(error.message);
+  const head = isLong ? `${details.kind} "${details.name}" is not valid` : firstLineOf(error);
   return [head, ...causes.map(causeLine)].join('\n');
 }
 
-/** Returns whether the connection to the server was refused. */
-function isRefused(cause: unknown): boolean {
-  return cause instanceof Error && (cause as NodeJS.ErrnoException).code === 'ECONNREFUSED';
-}
 
 function causeLine({ field, message }: Cause): string {
   return `  ${field ? `${field}: ` : ''}${message}`;
 }
 
-function firstLine(text: string): string {
-  return text.split('\n', 1)[0] ?? text;
-}
 
 /**
  * Runs `act` on each item in order and returns the exit code. A failure is reported and does not stop the

@@ -22,9 +22,7 @@ export type Part = { type: 'text'; text: string } | Path | { type: 'range'; path
 
 /** Parses a JSONPath template. Throws UsageError with the position of the first syntax error. */
 export function parseTemplate(text: string): Part[] {
-  const reader = new Reader(text);
-  const parts = parseParts(reader, false);
-  return parts;
+  return parseParts(new Reader(text), false);
 }
 
 /** Parses a single path as given in a flag. `.a.b`, `a.b` and `{.a.b}` are equivalent. */

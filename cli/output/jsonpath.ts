@@ -1,6 +1,7 @@
 /**
  * Evaluates kubectl's JSONPath dialect: `-o jsonpath`, `--sort-by`, `wait --for=jsonpath`, custom columns.
  */
+import { isJsonObject } from '../../lib/json.ts';
 import {
   type Operand,
   type Operator,
@@ -61,9 +62,7 @@ function take(step: Step, value: unknown, root: unknown): unknown[] {
 }
 
 function property(value: unknown, name: string): unknown[] {
-  if (typeof value !== 'object' || value === null || Array.isArray(value) || !Object.hasOwn(value, name))
-    return [];
-  return [(value as Record<string, unknown>)[name]];
+  return isJsonObject(value) && Object.hasOwn(value, name) ? [value[name]] : [];
 }
 
 function elements(value: unknown): unknown[] {

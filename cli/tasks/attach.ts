@@ -9,16 +9,10 @@ import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { taskNamed } from '../../operations/objects/task-name.ts';
 import { logSources } from '../../operations/watch/task-logs.ts';
 import type { CommandFunction } from '../command.ts';
-import { exitCodes, failureText } from '../output/failure.ts';
+import { exitCodes } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { detachable } from './detach-keys.ts';
-import { enterRawMode, readOutput, sendInput } from './task-exec.ts';
-
-export interface AttachOptions {
-  container?: string;
-  stdin?: boolean;
-  tty?: boolean;
-}
+import { runInTerminal, type StreamOptions } from './task-exec.ts';
 
 /**
  * Whether a container accepts stdin and has a terminal. The container's spec sets both, and they cannot
@@ -30,7 +24,7 @@ interface ContainerStreams {
   tty: boolean;
 }
 
-export const attach: CommandFunction<AttachOptions> = async (context, [word = ''], options) => {
+export const attach: CommandFunction<StreamOptions> = async (context, [word = ''], options) => {
   const { terminal, io } = context;
   const session = await context.session();
   const task = await taskNamed(word, session);
@@ -45,25 +39,17 @@ export const attach: CommandFunction<AttachOptions> = async (context, [word = ''
   const tty = options.tty === true && own.tty && terminal.isInteractive;
   const stream = await openAttach(session, task, { ...own, stdin, tty });
   if (tty) io.err("If you don't see a prompt, press Enter. Press Ctrl-P Ctrl-Q to detach.\n");
-  const restore = tty ? enterRawMode(terminal, stream) : () => {};
   let detached = false;
   const detach = (): void => {
     detached = true;
     stream.close();
   };
   try {
-    if (stdin)
-      sendInput(stream, tty ? detachable(terminal.input, detach) : terminal.input).catch((error: unknown) => {
-        io.err(`error: cannot read standard input: ${failureText(error)}\n`);
-        stream.close();
-      });
-    return await readOutput(stream, terminal.write);
+    const input = tty ? detachable(terminal.input, detach) : terminal.input;
+    return await runInTerminal(context, stream, { tty, input: stdin ? input : undefined });
   } catch (error) {
     if (context.signal.aborted || detached) return exitCodes.ok;
     throw error;
-  } finally {
-    restore();
-    stream.close();
   }
 };
 

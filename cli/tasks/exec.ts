@@ -4,16 +4,10 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { taskNamed } from '../../operations/objects/task-name.ts';
 import { openExec } from '../../operations/tasks/open-exec.ts';
 import type { CommandFunction } from '../command.ts';
-import { exitCodes, failureText } from '../output/failure.ts';
-import { enterRawMode, readOutput, sendInput } from './task-exec.ts';
+import { exitCodes } from '../output/failure.ts';
+import { runInTerminal, type StreamOptions } from './task-exec.ts';
 
-export interface ExecOptions {
-  container?: string;
-  stdin?: boolean;
-  tty?: boolean;
-}
-
-export const exec: CommandFunction<ExecOptions> = async (context, [word = '', ...command], options) => {
+export const exec: CommandFunction<StreamOptions> = async (context, [word = '', ...command], options) => {
   if (command.length === 0) throw new UsageError('specify a command to run: gantry exec TASK -- COMMAND');
   const { terminal, io } = context;
   const stdin = options.stdin === true;
@@ -22,23 +16,12 @@ export const exec: CommandFunction<ExecOptions> = async (context, [word = '', ..
   const session = await context.session();
   const target = { task: await taskNamed(word, session), container: options.container };
   const stream = await openExec(session, target, { command, stdin, tty, stdout: true, stderr: !tty });
-  const restore = tty ? enterRawMode(terminal, stream) : () => {};
   try {
-    // Do not await `sendInput`, because reading from the terminal may never finish. The read is abandoned
-    // when the exec stream closes.
-    if (stdin)
-      sendInput(stream, terminal.input).catch((error: unknown) => {
-        io.err(`error: cannot read standard input: ${failureText(error)}\n`);
-        stream.close();
-      });
-    const exitCode = await readOutput(stream, terminal.write);
+    const exitCode = await runInTerminal(context, stream, { tty, input: stdin ? terminal.input : undefined });
     if (exitCode !== exitCodes.ok) io.err(`command terminated with exit code ${exitCode}\n`);
     return exitCode;
   } catch (error) {
     if (context.signal.aborted) return exitCodes.ok;
     throw error;
-  } finally {
-    restore();
-    stream.close();
   }
 };

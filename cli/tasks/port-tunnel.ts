@@ -2,12 +2,12 @@
  * Tunnels one TCP connection to a task's port over a dedicated stream. Each direction can be closed
  * independently.
  */
-import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { Task } from '../../api/kinds/resources.ts';
 import { channel, chunkBytes, portChannel } from '../../api/meta/streams/stream-channels.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import { whenWritable } from '../../lib/sockets.ts';
 import type { Session } from '../session.ts';
 
 const portBytes = 2;
@@ -55,7 +55,6 @@ async function receiveAll(stream: ChannelSocket, local: Socket): Promise<void> {
     if (number !== portChannel.data) continue;
     const data = payload.subarray(toSkip);
     toSkip = Math.max(0, toSkip - payload.length);
-    if (data.length > 0 && !local.destroyed && !local.write(data))
-      await Promise.race([once(local, 'drain'), once(local, 'close')]).catch(() => {});
+    if (data.length > 0 && !local.destroyed && !local.write(data)) await whenWritable(local);
   }
 }

@@ -5,6 +5,33 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { channel, chunkBytes, encodeSize, exitCodeOf } from '../../api/meta/streams/stream-channels.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { Terminal } from '../../lib/terminal/terminal.ts';
+import type { CommandContext } from '../command.ts';
+import { failureText } from '../output/failure.ts';
+
+export interface StreamOptions {
+  container?: string;
+  stdin?: boolean;
+  tty?: boolean;
+}
+
+/** Connects the user's terminal to the stream, returns the command's exit code, and closes the stream. */
+export async function runInTerminal(
+  { terminal, io }: CommandContext,
+  stream: ChannelSocket,
+  { tty, input }: { tty: boolean; input: AsyncIterable<Buffer> | undefined },
+): Promise<number> {
+  const restore = tty ? enterRawMode(terminal, stream) : () => {};
+  // Do not await `sendInput`, because reading from the terminal may never finish.
+  if (input)
+    sendInput(stream, input).catch((error: unknown) => {
+      io.err(`error: cannot read standard input: ${failureText(error)}\n`);
+      stream.close();
+    });
+  return readOutput(stream, terminal.write).finally(() => {
+    restore();
+    stream.close();
+  });
+}
 
 /** Passes each chunk of output to `take`, and returns the command's exit code. */
 export async function readOutput(
@@ -35,7 +62,7 @@ export async function sendInput(stream: ChannelSocket, input: AsyncIterable<Buff
  * Puts the terminal in raw mode and forwards size changes to the task. Returns a function that restores the
  * terminal.
  */
-export function enterRawMode(terminal: Terminal, stream: ChannelSocket): () => void {
+function enterRawMode(terminal: Terminal, stream: ChannelSocket): () => void {
   const sendSize = (): void => void stream.sendFrame(encodeSize(terminal.size()));
   const stopSendingSize = terminal.onResize(sendSize);
   terminal.setRaw(true);

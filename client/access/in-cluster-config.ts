@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hostAndPort } from '../../lib/ip-address.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 
 /** The directory in which the service account's token, CA and namespace are mounted. */
@@ -27,7 +28,7 @@ export async function inClusterConfig({
   const read = (file: string): Promise<string> => readFile(join(directory, file), 'utf8');
   try {
     const [ca, namespace] = await Promise.all([read('ca.crt'), read('namespace'), read('token')]);
-    const server = `https://${host.includes(':') ? `[${host}]` : host}:${port}`;
+    const server = `https://${hostAndPort(host, port)}`;
     const files = { caFile: join(directory, 'ca.crt'), tokenFile: join(directory, 'token') };
     return { server, ca, namespace: namespace.trim(), ...files };
   } catch {

@@ -15,7 +15,7 @@ export async function changeFile(path: string, change: (text: string) => string 
   const target = await realpath(path).catch(ifMissing(path));
   await mkdir(dirname(target), { recursive: true, mode: 0o700 });
   await withFileLock(target, async () => {
-    const text = change(await readFile(target).then(decodeText, emptyWhenMissing));
+    const text = change(await readFile(target).then(decodeText, ifMissing('')));
     if (text === undefined) return;
     const before = await stat(target).catch(ifMissing(undefined));
     await replaceFile(target, text, before ? before.mode & 0o777 : 0o600, before);
@@ -41,9 +41,4 @@ export async function replaceFile(
     await rm(temporary, { force: true });
     throw error;
   }
-}
-
-function emptyWhenMissing(error: NodeJS.ErrnoException): string {
-  if (error.code === 'ENOENT') return '';
-  throw error;
 }

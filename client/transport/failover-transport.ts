@@ -14,6 +14,7 @@ import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
+import { readAll } from '../../lib/read-all.ts';
 import { type KnownServers, knownServers } from '../access/known-servers.ts';
 import { ResponseLost } from './https-exchange.ts';
 import { ProbeTimeout } from './probe-timeout.ts';
@@ -65,11 +66,7 @@ export class FailoverTransport implements Transport {
     return this.#withFailover(
       request,
       (link, sent) => link.stream(sent),
-      async (answer) => {
-        const chunks: Buffer[] = [];
-        for await (const chunk of answer.chunks) chunks.push(chunk);
-        return { ...answer, chunks: Readable.from(chunks) };
-      },
+      async (answer) => ({ ...answer, chunks: Readable.from([await readAll(answer.chunks)]) }),
     );
   }
 

@@ -6,6 +6,7 @@
  */
 import { ApiError, type Status } from '../../api/meta/api-error.ts';
 import type { WatchEvent } from '../../api/meta/object-meta.ts';
+import { isJsonObject } from '../../lib/json.ts';
 
 const lineFeed = 0x0a;
 const maxLineBytes = 64 * 1024 * 1024;
@@ -49,7 +50,7 @@ export async function* linesOf(
  */
 export function parseWatchLine<T>(line: string): WatchEvent<T> {
   const event = parseJson(line) as Partial<WatchEvent<T>> | { type: 'ERROR'; object: Status } | null;
-  if (!isRecord(event) || !isRecord(event.object)) throw malformed(line);
+  if (!isJsonObject(event) || !isJsonObject(event.object)) throw malformed(line);
   switch (event.type) {
     case 'ADDED':
     case 'MODIFIED':
@@ -61,10 +62,6 @@ export function parseWatchLine<T>(line: string): WatchEvent<T> {
     default:
       throw malformed(line);
   }
-}
-
-function isRecord(value: unknown): value is object {
-  return typeof value === 'object' && value !== null;
 }
 
 function parseJson(line: string): unknown {

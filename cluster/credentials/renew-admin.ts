@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { refreshCredentials } from '../../client/access/kubeconfig-file.ts';
+import { undefinedIfCode } from '../../lib/errors.ts';
 import { ensureOwnCertificates } from '../install/machine-certificates.ts';
 import { kubeconfigIn, type MachineHome, readMachine } from '../install/machine-home.ts';
 import { ensureCertificates } from '../local/certificates.ts';
@@ -41,9 +42,7 @@ export async function renewAdmin(places: AdminPlaces, output: Output): Promise<n
 }
 
 async function renewOnServer(home: MachineHome): Promise<string[] | undefined> {
-  const machine = await readMachine(home).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EACCES') throw error;
-  });
+  const machine = await readMachine(home).catch(undefinedIfCode('EACCES'));
   if (!machine?.server) return undefined;
   await forgetAdmin(home.pki);
   await ensureOwnCertificates(home, machine);

@@ -15,6 +15,7 @@ import { groupBy } from '../../lib/group-by.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { isInRange, networkOf } from '../../lib/ip-address.ts';
 import { someNames } from '../../lib/name-list.ts';
+import { readAll } from '../../lib/read-all.ts';
 import type { KernelLimits } from '../../nodeagent/stats/kernel-limits.ts';
 import { controlPlaneHealth, quarantinePart } from '../control-plane-status.ts';
 import { skewText, synchronizeAdvice, toleratedSkewMs } from './clock.ts';
@@ -173,9 +174,7 @@ async function readNodeLimits(client: Client, nodes: readonly Node[]): Promise<M
   const limits = new Map<Node, KernelLimits>();
   const ask = async (node: Node): Promise<void> => {
     const path = `/api/v1/nodes/${encodeURIComponent(node.metadata.name)}/proxy/stats/limits`;
-    const chunks: Uint8Array[] = [];
-    for await (const chunk of client.stream(path, AbortSignal.timeout(10_000))) chunks.push(chunk);
-    limits.set(node, JSON.parse(Buffer.concat(chunks).toString()));
+    limits.set(node, JSON.parse(String(await readAll(client.stream(path, AbortSignal.timeout(10_000))))));
   };
   const asked = nodes.filter(isReady).filter(hasAgent);
   await Promise.allSettled(asked.map((node) => inFlight.run(() => ask(node))));

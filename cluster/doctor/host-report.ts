@@ -3,10 +3,12 @@
  * logs of an installed machine and of a local cluster. Keys, kubeconfigs, proxy settings and the audit log are never
  * opened.
  */
-import { open, readdir, readFile } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { arch, availableParallelism, hostname, loadavg, release, totalmem, type, uptime } from 'node:os';
 import { join } from 'node:path';
 import { hasCode } from '../../lib/errors.ts';
+import { readAll } from '../../lib/read-all.ts';
 import type { SupervisedHome } from '../component.ts';
 import { readJson } from '../host/json-file.ts';
 import { isAlive } from '../host/process-identity.ts';
@@ -92,16 +94,9 @@ async function componentSources(directory: string, home: Home): Promise<Sources>
 
 /** Returns the end of a log. A line that is cut is dropped, because a part of a credential is not recognizable. */
 async function lastLines(path: string): Promise<string> {
-  const file = await open(path);
-  try {
-    const { size } = await file.stat();
-    const position = Math.max(0, size - maxLogBytes);
-    const { buffer, bytesRead } = await file.read({ buffer: Buffer.alloc(size - position), position });
-    const text = buffer.toString('utf8', 0, bytesRead);
-    return position === 0 ? text : text.replace(/^[^\n]*\n?/, '');
-  } finally {
-    await file.close();
-  }
+  const start = Math.max(0, (await stat(path)).size - maxLogBytes);
+  const text = String(await readAll(createReadStream(path, { start, end: start + maxLogBytes - 1 })));
+  return start === 0 ? text : text.replace(/^[^\n]*\n?/, '');
 }
 
 async function outputOf(program: string, ...args: string[]): Promise<string> {

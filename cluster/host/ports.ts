@@ -102,11 +102,8 @@ export function listensOn(pid: number, port: number): boolean | undefined {
 }
 
 function holdsSocket(pid: number, inodes: ReadonlySet<string>): boolean | undefined {
-  try {
-    return readdirSync(`/proc/${pid}/fd`).some((fd) => inodes.has(socketInode(`/proc/${pid}/fd/${fd}`)));
-  } catch {
-    return undefined;
-  }
+  const descriptors = tryOrUndefined(() => readdirSync(`/proc/${pid}/fd`));
+  return descriptors?.some((fd) => inodes.has(socketInode(`/proc/${pid}/fd/${fd}`)));
 }
 
 /** Inodes of sockets that listen on the port, in the process's network namespace. */
@@ -123,9 +120,5 @@ function listeningInodes(pid: number, port: number): Set<string> {
 }
 
 function socketInode(fd: string): string {
-  try {
-    return /^socket:\[(\d+)\]$/.exec(readlinkSync(fd))?.[1] ?? '';
-  } catch {
-    return '';
-  }
+  return tryOrUndefined(() => readlinkSync(fd))?.match(/^socket:\[(\d+)\]$/)?.[1] ?? '';
 }

@@ -6,6 +6,7 @@
 // synchronously. execa is loaded lazily, and a lazy import is asynchronous.
 import { execFileSync } from 'node:child_process';
 import type { Clock } from '../../lib/clock.ts';
+import { tryOrUndefined } from '../../lib/errors.ts';
 import { growingInterval, poll } from '../../lib/poll.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';
 
@@ -42,11 +43,8 @@ export function isFrozen({ pid }: ProcessIdentity): boolean {
 }
 
 function psStartTime(pid: number): string | undefined {
-  try {
-    return execFileSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' }).trim() || undefined;
-  } catch {
-    return undefined;
-  }
+  const output = tryOrUndefined(() => execFileSync('ps', ['-o', 'lstart=', '-p', String(pid)]));
+  return output?.toString().trim() || undefined;
 }
 
 export function isAlive(identity: ProcessIdentity): boolean {
@@ -55,12 +53,7 @@ export function isAlive(identity: ProcessIdentity): boolean {
 
 /** Sends a signal if the process is still alive. Returns whether the signal was sent. */
 export function signal(identity: ProcessIdentity, name: NodeJS.Signals): boolean {
-  if (!isAlive(identity)) return false;
-  try {
-    return process.kill(identity.pid, name);
-  } catch {
-    return false;
-  }
+  return isAlive(identity) && tryOrUndefined(() => process.kill(identity.pid, name)) === true;
 }
 
 /** Sends SIGTERM, then SIGKILL after `graceMs`, and waits for the process to exit. */

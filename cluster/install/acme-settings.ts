@@ -4,11 +4,11 @@
  */
 import { readFile } from 'node:fs/promises';
 import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
-import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { parseAcmeSettings } from '../../controllers/networking/certificates/settings.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { applyConfigMap } from './apply-config-map.ts';
 import type { ServerFlags } from './machine-flags.ts';
 
 type Flags = Pick<ServerFlags, 'acmeDirectory' | 'acmeEmail' | 'acmeAgreeToTerms' | 'acmeCaFile'>;
@@ -51,11 +51,5 @@ export async function saveAcmeSettings(
   data: Record | undefined,
 ): Promise<void> {
   if (data === undefined) return;
-  const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: acmeRecord, data };
-  await client.patch(ConfigMap, acmeRecord, {
-    type: 'apply',
-    body,
-    fieldManager: 'gantry-server',
-    force: true,
-  });
+  await applyConfigMap(client, { metadata: acmeRecord, data });
 }

@@ -10,11 +10,12 @@ import {
 } from '../../api/kinds/access/bootstrap-secret.ts';
 import { clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
-import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
+import { Secret } from '../../api/kinds/resources.ts';
 import { joinTokenOf } from '../../api/meta/certificates/join-token.ts';
 import { createJoinToken } from '../../client/access/join-tokens.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { applyConfigMap } from './apply-config-map.ts';
 import { rangesData, rangesOf } from './cluster-ranges.ts';
 import type { MachineRecord } from './machine-home.ts';
 
@@ -29,15 +30,11 @@ const minRemainingMs = lifeMs / 2;
  */
 export async function publishClusterInfo(client: Client, machine: MachineRecord): Promise<void> {
   const metadata = { name: clusterInfo, namespace: publicNamespace };
-  const publish = (fieldManager: string, data: Record<string, string>): Promise<unknown> => {
-    const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data };
-    return client.patch(ConfigMap, metadata, { type: 'apply', body, fieldManager, force: true });
-  };
   // Publish the ranges before the name, because a joining machine that finds only the name assumes the
   // default ranges. The ranges have their own field manager, so that they remain when a server of an earlier
   // version applies only the name.
-  await publish('gantry-server-ranges', rangesData(rangesOf(machine)));
-  await publish('gantry-server', { cluster: machine.cluster });
+  await applyConfigMap(client, { metadata, data: rangesData(rangesOf(machine)) }, 'gantry-server-ranges');
+  await applyConfigMap(client, { metadata, data: { cluster: machine.cluster } });
 }
 
 /**

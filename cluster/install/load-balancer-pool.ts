@@ -2,10 +2,10 @@
  * Stores the load balancer address pool in a ConfigMap, so that the controllers on any server can read it
  * when they become leader.
  */
-import { ConfigMap } from '../../api/kinds/resources.ts';
 import { poolRecord } from '../../api/kinds/services/load-balancer.ts';
 import type { Client } from '../../client/client.ts';
 import { poolOfFlag } from '../../controllers/networking/load-balancer/address-pool.ts';
+import { applyConfigMap } from './apply-config-map.ts';
 
 /**
  * Validates the address pool flag, and throws ApiError BadRequest if it is invalid. An omitted flag is valid
@@ -20,11 +20,5 @@ export async function saveAddressPool(
   addresses: string | undefined,
 ): Promise<void> {
   if (addresses === undefined) return;
-  const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: poolRecord, data: { addresses } };
-  await client.patch(ConfigMap, poolRecord, {
-    type: 'apply',
-    body,
-    fieldManager: 'gantry-server',
-    force: true,
-  });
+  await applyConfigMap(client, { metadata: poolRecord, data: { addresses } });
 }

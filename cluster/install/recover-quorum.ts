@@ -7,10 +7,8 @@
  *
  * Invariant: etcd's data is unchanged until recovery.json exists, and every step after that can be repeated.
  */
-import { once } from 'node:events';
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { cp, open, readdir, rename, rm } from 'node:fs/promises';
-import { connect } from 'node:net';
 import { join } from 'node:path';
 import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -23,6 +21,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { outputTo } from '../../lib/output-to.ts';
 import { poll } from '../../lib/poll.ts';
+import { connects } from '../../lib/sockets.ts';
 import { logFileOf } from '../component.ts';
 import { type Peer, recoveryRefusal, type Survivor } from '../etcd/decide-recovery.ts';
 import {
@@ -154,14 +153,7 @@ async function examinePeer(member: Candidate, context: OnMachine): Promise<Peer>
 }
 
 async function isListening(url: string): Promise<boolean> {
-  const socket = connect({ host: addressIn(url), port: Number(new URL(url).port), timeout: connectMs });
-  socket.once('timeout', () => socket.destroy(new Error('timeout')));
-  return once(socket, 'connect')
-    .then(
-      () => true,
-      () => false,
-    )
-    .finally(() => socket.destroy());
+  return connects({ host: addressIn(url), port: Number(new URL(url).port), timeout: connectMs });
 }
 
 /** Returns a timestamped path next to etcd's data directory, such as `store.before-recovery-20260102T030405Z`. */

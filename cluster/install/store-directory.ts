@@ -12,6 +12,7 @@ import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { StoreMember } from '../etcd/store-member.ts';
+import { applyConfigMap } from './apply-config-map.ts';
 
 export interface StoreDirectory {
   /** The root certificate of the etcd CA, as PEM. */
@@ -25,9 +26,7 @@ export async function publishMember(
   authority: string,
 ): Promise<void> {
   const data = { authority, [`${memberKeyPrefix}${name}`]: address };
-  const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data };
-  const fieldManager = `gantry-server-${name}`;
-  await client.patch(ConfigMap, metadata, { type: 'apply', body, fieldManager, force: true });
+  await applyConfigMap(client, { metadata, data }, `gantry-server-${name}`);
 }
 
 export async function forgetMember(client: Pick<Client, 'patch'>, name: string): Promise<void> {

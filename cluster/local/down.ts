@@ -7,13 +7,14 @@
  * only if both the PID and the start time match the saved values.
  */
 
-import { rm, rmdir } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { removeIfEmpty } from '../../nodeagent/cgroup/cgroup-files.ts';
 import { trimLayerCache } from '../../nodeagent/images/layer-cache.ts';
 import { holdsSharedData } from '../../nodeagent/volumes/stored-volumes.ts';
 import type { Output } from '../output.ts';
@@ -104,11 +105,6 @@ async function removeCluster(
   });
   if (kept !== '') output.out(kept);
   return 0;
-}
-
-/** Removes the directory only if it is empty, because other clusters may have subdirectories in it. */
-async function removeIfEmpty(directory: string): Promise<void> {
-  await rmdir(directory).catch(() => undefined);
 }
 
 /** The network of a rootless cluster disappears with its namespaces. */

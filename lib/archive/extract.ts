@@ -107,7 +107,7 @@ async function unpack(
       await writeFile(entry, target);
       return true;
     case 'directory':
-      await makeDirectory(target);
+      await mkdir(target, { recursive: true });
       return true;
     case 'symlink':
       if (pointsOutside(entry.linkPath, path)) {
@@ -134,10 +134,6 @@ async function unpack(
       onSkip(`skipped ${entry.path}: not a regular file, directory or symbolic link`);
       return false;
   }
-}
-
-async function makeDirectory(target: string): Promise<void> {
-  await mkdir(target, { recursive: true });
 }
 
 /** Writes a file. An existing file or symlink at `target` is replaced, never followed. */

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { type Header, type Pack, pack } from 'tar-stream';
 import { linuxPermissions, withSlashes } from '../platform.ts';
+import { readAll } from '../read-all.ts';
 import { ArchiveError } from './entry.ts';
 
 type OnSkip = (message: string) => void;
@@ -50,9 +51,7 @@ export async function tarOf(entries: readonly MemoryEntry[]): Promise<Buffer> {
   const archive = pack();
   for (const { content = '', ...header } of entries) archive.entry(header, content);
   archive.finalize();
-  const chunks: Buffer[] = [];
-  for await (const chunk of archive as AsyncIterable<Buffer>) chunks.push(chunk);
-  return Buffer.concat(chunks);
+  return readAll(archive as AsyncIterable<Buffer>);
 }
 
 async function addTree(archive: Pack, source: string, name: string, onSkip: OnSkip): Promise<void> {

@@ -92,21 +92,12 @@ function trustStores({ SSL_CERT_FILE, SSL_CERT_DIR, NODE_EXTRA_CA_CERTS }: Outbo
 }
 
 function certificatesIn(file: string): string[] {
-  try {
-    return decodeLeniently(readFileSync(file)).match(certificate) ?? [];
-  } catch {
-    return [];
-  }
+  return tryOrUndefined(() => decodeLeniently(readFileSync(file)))?.match(certificate) ?? [];
 }
 
 function filesIn(directory: string): string[] {
-  try {
-    return readdirSync(directory)
-      .map((name) => join(directory, name))
-      .filter(isFile);
-  } catch {
-    return [];
-  }
+  const names = tryOrUndefined(() => readdirSync(directory)) ?? [];
+  return names.map((name) => join(directory, name)).filter(isFile);
 }
 
 function isFile(path: string): boolean {

@@ -2,7 +2,7 @@
  * The cgroup of a node's builds, which lies beside that of its other tasks (design 0127). Inside it, no weight could be
  * lower than that of a service without requests, or count against the other nodes of a local cluster.
  */
-import { hasCode } from '../../lib/errors.ts';
+import { undefinedIfCode } from '../../lib/errors.ts';
 import type { Cgroups, GroupLimits, GroupUsage } from './control-groups.ts';
 
 /** How much the other tasks outweigh the builds. The builds are not idle, so that they finish on a busy node too. */
@@ -23,10 +23,8 @@ export async function prepareBuildCgroup(
   if (own.memoryBytes !== undefined)
     own.memoryBytes = Math.max(minMemoryBytes, own.memoryBytes - cgroups.usage(cgroupParent).rssBytes);
   await cgroups.createBelow(path);
-  await cgroups.limit(path, own).catch((error: unknown) => {
-    // Running builds use more than the new limit. They keep the old one, and eviction deals with the shortage.
-    if (!hasCode(error, 'EBUSY')) throw error;
-  });
+  // Running builds use more than the new limit. They keep the old one, and eviction deals with the shortage.
+  await cgroups.limit(path, own).catch(undefinedIfCode('EBUSY'));
 }
 
 /** Returns the usage of a node's tasks, including its builds. */

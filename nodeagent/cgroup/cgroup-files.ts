@@ -7,8 +7,9 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
-import { ifMissing } from '../../lib/errors.ts';
+import { ifMissing, tryOrUndefined } from '../../lib/errors.ts';
 import { poll } from '../../lib/poll.ts';
+import { signalProcess } from '../runtime/process-id.ts';
 
 /**
  * Cgroup file names and values, in the order they must be written. An entry marked 'if there' is skipped if
@@ -48,11 +49,7 @@ export function unifiedCgroupIn(text: string): string {
 }
 
 export function readIfExists(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
+  return tryOrUndefined(() => readFileSync(path, 'utf8')) ?? '';
 }
 
 /**
@@ -126,12 +123,8 @@ export function populatedCgroup(directory: string): string | undefined {
 }
 
 function groupsBelow(directory: string): string[] {
-  try {
-    const entries = readdirSync(directory, { withFileTypes: true });
-    return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
-  } catch {
-    return [];
-  }
+  const entries = tryOrUndefined(() => readdirSync(directory, { withFileTypes: true })) ?? [];
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }
 
 /**
@@ -146,13 +139,7 @@ export function killProcesses(directory: string, clock: Clock): Promise<void> {
 export async function killListed(list: () => Promise<number[]>, clock: Clock): Promise<void> {
   const killRemaining = async (isLast: boolean): Promise<boolean> => {
     const pids = await list();
-    for (const pid of pids) {
-      try {
-        process.kill(pid, 'SIGKILL');
-      } catch {
-        // Ignore the error. The process has exited since the cgroup's process list was read.
-      }
-    }
+    for (const pid of pids) signalProcess(pid, 'KILL');
     if (isLast && pids.length > 0) throw new Error(`failed to kill processes ${pids.join(', ')}`);
     return pids.length === 0;
   };

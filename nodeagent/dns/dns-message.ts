@@ -13,6 +13,7 @@ import {
   RECURSION_DESIRED,
   TRUNCATED_RESPONSE,
 } from 'dns-packet';
+import { tryOrUndefined } from '../../lib/errors.ts';
 import type { Forwarder, Transport } from './forwarder.ts';
 import { answerFromZone, type ZoneAnswer, type ZoneOptions, type Question as ZoneQuestion } from './zone.ts';
 
@@ -59,11 +60,7 @@ export async function answerMessage(
 const failure: ZoneAnswer = { code: 'SERVFAIL', answers: [], additionals: [], authorities: [] };
 
 function readQuery(message: Buffer): DecodedPacket | undefined {
-  try {
-    return decode(message);
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => decode(message));
 }
 
 /** Builds a header-only response to the query with the given error code. */

@@ -3,6 +3,7 @@
  * points to. Queries from other hosts are ignored, so that the server cannot be used for reflection attacks.
  */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import type { Logger } from '../../lib/logger.ts';
 import { answerMessage, type ResolverOptions } from './dns-message.ts';
@@ -54,7 +55,7 @@ export class DnsServer {
     ]);
   }
 
-  #listenUdp(address: string, port: number): Promise<number> {
+  async #listenUdp(address: string, port: number): Promise<number> {
     const socket = createSocket(isIP(address) === 6 ? 'udp6' : 'udp4');
     socket.on('message', (message, { address: from, port: fromPort }) => {
       if (!this.#options.isOwn(from)) return;
@@ -62,27 +63,20 @@ export class DnsServer {
         if (this.#udp === socket) socket.send(answer, fromPort, from, () => {});
       });
     });
-    return new Promise((resolve, reject) => {
-      socket.once('error', reject);
-      socket.bind({ address, port, exclusive: true }, () => {
-        socket.off('error', reject);
-        socket.on('error', (error) =>
-          this.#options.logger.warn({ err: error }, "error on the DNS server's UDP socket"),
-        );
-        this.#udp = socket;
-        resolve(socket.address().port);
-      });
-    });
+    await once(socket.bind({ address, port, exclusive: true }), 'listening');
+    socket.on('error', (error) =>
+      this.#options.logger.warn({ err: error }, "error on the DNS server's UDP socket"),
+    );
+    this.#udp = socket;
+    return socket.address().port;
   }
 
-  #listenTcp(address: string, port: number): Promise<void> {
+  async #listenTcp(address: string, port: number): Promise<void> {
     const server = createServer((connection) => this.#serve(connection));
     server.maxConnections = maxConnections;
     this.#tcp = server;
-    return new Promise((resolve, reject) => {
-      server.once('error', reject);
-      server.listen({ host: address, port, exclusive: true }, () => resolve());
-    });
+    await once(server.listen({ host: address, port, exclusive: true }), 'listening');
+    server.on('error', (err) => this.#options.logger.warn({ err }, "error on the DNS server's TCP socket"));
   }
 
   #serve(connection: Socket): void {

@@ -7,6 +7,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { containerSettingsOf } from '../../api/kinds/tasks/container-settings.ts';
 import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
+import { tryOrUndefined } from '../../lib/errors.ts';
 import { otherMemberHosts } from '../distributed/members.ts';
 import { containerHostName, hostNameProblem } from '../dns/container-host-name.ts';
 import { hostsFile } from '../dns/hosts-file.ts';
@@ -95,9 +96,5 @@ function nodeResolvConf(hostNetwork: boolean): ResolvConf {
 
 /** Reads a file on the node. Returns undefined if it cannot be read. */
 function textOf(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => readFileSync(path, 'utf8'));
 }

@@ -4,7 +4,8 @@
  * Invariant: the task controls the entries of the directory, so the agent reads only regular files, follows no
  * symbolic link, and reads a bounded number of bytes.
  */
-import { chmod, type FileHandle, mkdir, open } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { chmod, type FileHandle, mkdir } from 'node:fs/promises';
 import {
   checkOutputs,
   maxTaskOutputBytes,
@@ -13,6 +14,7 @@ import {
   tooLarge,
 } from '../../api/kinds/tasks/output-values.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
+import { readUpTo } from '../../lib/read-all.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { handlePath, openBelow } from '../volumes/safe-path.ts';
@@ -75,7 +77,7 @@ async function readOutput(directory: string, name: string, maxBytes: number): Pr
       return { problem: `is ${kind}, but must be a regular file` };
     }
     if (stats.size > maxFileBytes) return { problem: tooLarge(maxBytes) };
-    return decode(await readStart(entry, stats.size));
+    return decode(await readUpTo(createReadStream(handlePath(entry)), stats.size));
   } catch (error) {
     if (hasCode(error, 'ENOENT'))
       return { problem: `is missing: the task did not write the file $GANTRY_OUTPUTS/${name}` };
@@ -83,16 +85,6 @@ async function readOutput(directory: string, name: string, maxBytes: number): Pr
     return { problem: `cannot be read: ${messageOf(error)}` };
   } finally {
     await entry?.close();
-  }
-}
-
-async function readStart(entry: FileHandle, size: number): Promise<Buffer> {
-  const file = await open(handlePath(entry));
-  try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(size), 0, size, 0);
-    return buffer.subarray(0, bytesRead);
-  } finally {
-    await file.close();
   }
 }
 

@@ -4,6 +4,7 @@
  * replaces it gets a different port.
  */
 import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { isDynamicHostPort, listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { ContainerPort } from '../../api/kinds/tasks/task-spec.ts';
@@ -39,36 +40,18 @@ const hostPortOf = (port: ContainerPort): number => listeningPort(port, {});
 
 /** Tries to bind the port. Returns the system error code on failure, or undefined if the port is free. */
 async function bindError(port: ContainerPort): Promise<string | undefined> {
-  const on = { port: hostPortOf(port), ...(port.hostIP ? { host: port.hostIP } : {}) };
+  const host = port.hostIP || undefined;
+  const on = { port: hostPortOf(port), exclusive: true };
+  const socket =
+    port.protocol === 'UDP'
+      ? createSocket(host?.includes(':') ? 'udp6' : 'udp4').bind({ ...on, address: host })
+      : createServer().listen({ ...on, host });
   try {
-    await (port.protocol === 'UDP' ? bindUdp(on) : listen(on));
+    await once(socket, 'listening');
     return undefined;
   } catch (error) {
     return (error as NodeJS.ErrnoException).code ?? 'unknown';
+  } finally {
+    await once(socket.close(), 'close');
   }
-}
-
-interface BindAddress {
-  port: number;
-  host?: string;
-}
-
-function listen(place: BindAddress): Promise<void> {
-  const server = createServer();
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen({ ...place, exclusive: true }, () => server.close(() => resolve()));
-  });
-}
-
-function bindUdp({ port, host }: BindAddress): Promise<void> {
-  const socket = createSocket(host?.includes(':') ? 'udp6' : 'udp4');
-  return new Promise((resolve, reject) => {
-    socket.once('error', (error) => {
-      socket.close();
-      reject(error);
-    });
-    const address = host === undefined ? {} : { address: host };
-    socket.bind({ port, ...address, exclusive: true }, () => socket.close(() => resolve()));
-  });
 }

@@ -2,9 +2,9 @@
  * Detects a file's compression by its magic bytes, because file names and media types are sometimes wrong.
  */
 import { createReadStream } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { boundedOutput, gunzipStream } from '../../lib/bounded-decompression.ts';
+import { readAll } from '../../lib/read-all.ts';
 import { toolOptions } from '../command.ts';
 
 const magics = {
@@ -21,14 +21,8 @@ export type Compression = keyof typeof magics;
 
 /** Returns the file's compression format, or undefined if it is not compressed. */
 export async function compressionOf(path: string): Promise<Compression | undefined> {
-  const file = await open(path);
-  try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(8), 0, 8, 0);
-    const start = buffer.toString('hex', 0, bytesRead);
-    return (Object.keys(magics) as Compression[]).find((form) => start.startsWith(magics[form]));
-  } finally {
-    await file.close();
-  }
+  const start = (await readAll(createReadStream(path, { end: 7 }))).toString('hex');
+  return (Object.keys(magics) as Compression[]).find((form) => start.startsWith(magics[form]));
 }
 
 /**

@@ -11,7 +11,7 @@
 import { randomUUID } from 'node:crypto';
 import { lstat, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hasCode, ifMissing } from '../../lib/errors.ts';
+import { ifMissing } from '../../lib/errors.ts';
 import { readPreloaded } from './archives/preload.ts';
 import { downloadRecords } from './blob-access.ts';
 import { partsOf, removeUnusedBlobs } from './blob-removal.ts';
@@ -111,12 +111,11 @@ async function removeImage(directory: string, digest: string): Promise<string[] 
   const blobs = await partsOf(directory, digest);
   const trashPath = join(directory, 'tmp', randomUUID());
   await mkdir(join(directory, 'tmp'), { recursive: true });
-  try {
-    await rename(imageDirectory(directory, digest), trashPath);
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return undefined;
-    throw error;
-  }
+  const isMoved = await rename(imageDirectory(directory, digest), trashPath).then(
+    () => true,
+    ifMissing(false),
+  );
+  if (!isMoved) return undefined;
   for (const name of names) await removeName(directory, name);
   // Delete the image's access list only after the image itself. A private image without its access list would
   // appear to be public.

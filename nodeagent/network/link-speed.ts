@@ -40,11 +40,8 @@ export async function linkSpeed(
   for (const [name, addresses = []] of Object.entries(interfaces)) {
     const own = addresses.find((each) => each.address === address);
     if (!own) continue;
-    const read = (file: string): Promise<string> =>
-      readFile(join(directory, name, file), 'utf8').then(
-        (text) => text.trim(),
-        () => '',
-      );
+    const read = async (file: string): Promise<string> =>
+      (await readFile(join(directory, name, file), 'utf8').catch(() => '')).trim();
     const [mac, megabits] = await Promise.all([read('address'), read('speed')]);
     return mac === own.mac && Number(megabits) > 0 ? canonicalQuantity(`${megabits}M`) : undefined;
   }

@@ -1,11 +1,11 @@
 /** Detects the machine's capacity, system information and resource pressure for the Node status. */
-import { readFileSync } from 'node:fs';
 import { readFile, statfs } from 'node:fs/promises';
 import { arch, availableParallelism, freemem, release, totalmem, type } from 'node:os';
 import type { NodeStatus } from '../../api/kinds/nodes/node.ts';
 import { gantryVersion, kubernetesMinor, withBuildMetadata } from '../../api/kinds/version.ts';
 import type { Condition } from '../../api/meta/conditions.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
+import { readIfExists } from '../cgroup/cgroup-files.ts';
 
 const agentVersion = withBuildMetadata(`v1.${kubernetesMinor}.0-gantry.${gantryVersion}`);
 const maxTasks = '110';
@@ -36,22 +36,14 @@ export async function diskCapacity(rootDirectory: string): Promise<Record<string
 
 /** Returns the kernel's boot ID, which changes on every boot. Empty if the system has none. */
 export function bootId(): string {
-  try {
-    return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
-  } catch {
-    return '';
-  }
+  return readIfExists('/proc/sys/kernel/random/boot_id').trim();
 }
 
 export async function nodeInfo(
   containerRuntimeVersion: string,
 ): Promise<NonNullable<NodeStatus['nodeInfo']>> {
-  const read = (path: string): Promise<string> =>
-    readFile(path, 'utf8').then(
-      (text) => text.trim(),
-      () => '',
-    );
-  const [machineID, osRelease] = await Promise.all([read('/etc/machine-id'), read('/etc/os-release')]);
+  const machineID = readIfExists('/etc/machine-id').trim();
+  const osRelease = readIfExists('/etc/os-release');
   return {
     machineID,
     systemUUID: machineID,

@@ -4,6 +4,7 @@
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { tryOrUndefined } from '../../lib/errors.ts';
 import { readIfExists } from '../cgroup/cgroup-files.ts';
 
 interface ThreadTimes {
@@ -44,11 +45,7 @@ function threadsOf(pids: Set<string>): string[] {
 }
 
 function threadsOfProcess(pid: string): string[] {
-  try {
-    return readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`);
-  } catch {
-    return [];
-  }
+  return tryOrUndefined(() => readdirSync(`/proc/${pid}/task`))?.map((id) => `/proc/${pid}/task/${id}`) ?? [];
 }
 
 const pidsIn = (file: string): string[] => readIfExists(file).match(/\d+/g)?.slice(0, maxThreads) ?? [];

@@ -6,6 +6,7 @@ import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { connect, isIP } from 'node:net';
 import { Duplex } from 'node:stream';
+import { unlessAborted } from '../../lib/linked-abort.ts';
 import { toolOptions } from '../command.ts';
 
 export interface Peer {
@@ -86,11 +87,4 @@ async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promi
  */
 function quiet(stream: Duplex): Duplex {
   return stream.on('error', () => {});
-}
-
-function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    signal.addEventListener('abort', () => reject(new Error('the DNS lookup was aborted')), { once: true });
-    promise.then(resolve, reject);
-  });
 }

@@ -11,6 +11,7 @@ import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { type Clock, sleep as pause } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { hostAndPort } from '../../lib/ip-address.ts';
 import { readUpTo } from '../../lib/read-all.ts';
 import { TextBudget, withKnownVariables } from '../hooks/variable-references.ts';
 import type { Runtime } from '../runtime/runtime.ts';
@@ -108,15 +109,10 @@ async function askGrpc(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { checkGrpcHealth } = await import('../../client/transport/grpc-health.ts');
-  const address = `${hostOf(target)}:${portNumber(port, target)}`;
+  const address = hostAndPort(target.address, portNumber(port, target));
   const status = await checkGrpcHealth({ address, service }, signal);
   const of = service === '' ? 'the server' : `service ${service}`;
   return { isSuccess: status === 'SERVING', message: status === 'SERVING' ? '' : `${of} is ${status}` };
-}
-
-/** Formats the address for a URL, with brackets around an IPv6 address. */
-function hostOf({ address }: Pick<HandlerTarget, 'address'>): string {
-  return address.includes(':') ? `[${address}]` : address;
 }
 
 /**
@@ -168,7 +164,7 @@ async function connectTcp(
 async function getHttp(httpGet: HttpGet, target: HandlerTarget, signal: AbortSignal): Promise<Outcome> {
   const { scheme, path } = httpGet;
   const peer = peerOf(httpGet, target);
-  const origin = `${scheme.toLowerCase()}://${hostOf({ address: peer.host })}:${peer.port}`;
+  const origin = `${scheme.toLowerCase()}://${hostAndPort(peer.host, peer.port)}`;
   // Take only the path and query from the parsed URL. Otherwise a crafted `httpGet.path` could direct the
   // request to another host.
   const { pathname, search } = new URL(path, origin);

@@ -1,6 +1,7 @@
 /** Starts a detached process in its own session, so that it outlives the agent. */
 // Uses child_process instead of execa, whose extra CPU cost would slow every task start (docs/design/0008).
 import { type StdioOptions, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { toolEnvironment } from '../command.ts';
 import { identify, type ProcessId } from './process-id.ts';
 
@@ -26,14 +27,11 @@ export async function startDetached(
   { stdio, cwd = '/', env = toolEnvironment, remember }: DetachedOptions,
 ): Promise<ProcessId> {
   const child = spawn(command, args, { detached: true, stdio, cwd, env });
-  const pid = await new Promise<number>((resolve, reject) => {
-    child.once('spawn', () => resolve(child.pid as number));
-    child.once('error', reject);
-  });
+  await once(child, 'spawn');
   child.unref();
   // Ignore pipe errors: the child may already have been killed.
   child.stdin?.on('error', () => {});
-  const identity = identify(pid);
+  const identity = identify(child.pid!);
   try {
     await remember?.(identity);
     child.stdin?.write('\n');

@@ -1,4 +1,5 @@
 /** Identifies a process by its PID and start time, because PIDs alone can be reused. */
+import { tryOrUndefined } from '../../lib/errors.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';
 
 export interface ProcessId {
@@ -18,12 +19,7 @@ export function identify(pid: number): ProcessId {
 /** Reports whether this exact process is still running. A zombie counts as not running. */
 export function isRunning({ pid, startTicks }: ProcessId): boolean {
   if (startTicks !== undefined) return startTicksOf(pid) === startTicks;
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch {
-    return false;
-  }
+  return tryOrUndefined(() => process.kill(pid, 0)) === true;
 }
 
 /**

@@ -13,6 +13,7 @@ import { type KubeObject, keyOf, microTimestamp } from '../../api/meta/object-me
 import type { ResourceList } from '../../api/meta/quantity.ts';
 import type { Client, Draft, Patch, Write } from '../../client/client.ts';
 import { type ControllerDefinition, controller } from '../../client/controller.ts';
+import { createIfMissing } from '../../client/create-if-missing.ts';
 import { taints as readTaints } from '../flag-values.ts';
 import { decideSimulated } from './decide.ts';
 
@@ -87,12 +88,8 @@ export async function createSimulatedMachine(
   { machine: name, resources, labels, taints }: SimulatedMachine,
 ): Promise<void> {
   const own = { [simulatedLabel]: 'true', 'kubernetes.io/hostname': name };
-  try {
-    const metadata = { name, labels: { ...own, ...labels } };
-    await client.create(Node, { metadata, spec: { taints: readTaints(taints.join(), 'taints') } });
-  } catch (error) {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
-  }
+  const metadata = { name, labels: { ...own, ...labels } };
+  await createIfMissing(client, Node, { metadata, spec: { taints: readTaints(taints.join(), 'taints') } });
   await client.patch(Node, { name }, readyStatus(resources), { subresource: 'status' });
 }
 

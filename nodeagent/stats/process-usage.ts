@@ -6,6 +6,7 @@
  * Invariant: a group's CPU time never decreases, even when processes and containers exit.
  */
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { sumBy } from '../../lib/sum.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { TaskRecord } from '../task/task-record.ts';
@@ -107,10 +108,6 @@ function familyOf(leader: number, rows: readonly ProcessRow[]): ProcessRow[] {
 function sumOf(rows: readonly ProcessRow[]): Counted {
   // Report at least 1 ns of CPU time for a running process, because the usage sampler takes zero to mean that
   // the cgroup was deleted.
-  const sum = { cpuNanos: rows.length > 0 ? 1 : 0, memoryBytes: 0, pids: rows.length };
-  for (const { cpuNanos, memoryBytes } of rows) {
-    sum.cpuNanos += cpuNanos;
-    sum.memoryBytes += memoryBytes;
-  }
-  return sum;
+  const cpuNanos = (rows.length > 0 ? 1 : 0) + sumBy(rows, (row) => row.cpuNanos);
+  return { cpuNanos, memoryBytes: sumBy(rows, (row) => row.memoryBytes), pids: rows.length };
 }

@@ -10,6 +10,7 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { sumBy } from '../../lib/sum.ts';
 import { usageOfAllTasks } from '../cgroup/build-cgroup.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
 import { containerCgroup, taskCgroup } from '../hooks/cgroup.ts';
@@ -346,8 +347,5 @@ function isLive({ containers }: TaskRecord): boolean {
 function sumOf(parts: readonly (DiskUsage | undefined)[]): DiskUsage | undefined {
   const known = parts.filter((part) => part !== undefined);
   if (known.length === 0) return undefined;
-  return known.reduce((sum, { usedBytes, inodes }) => ({
-    usedBytes: sum.usedBytes + usedBytes,
-    inodes: sum.inodes + inodes,
-  }));
+  return { usedBytes: sumBy(known, (part) => part.usedBytes), inodes: sumBy(known, (part) => part.inodes) };
 }

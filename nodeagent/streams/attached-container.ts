@@ -8,6 +8,7 @@
  */
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import type { Clock } from '../../lib/clock.ts';
+import { whenWritable } from '../../lib/sockets.ts';
 import type { TerminalSize } from '../../lib/terminal/terminal.ts';
 import type { LogEntry } from '../logs/log-lines.ts';
 import { followLog, type LogSource, type OpenLog, openNewestLog } from '../logs/log-reader.ts';
@@ -92,15 +93,6 @@ export class AttachedContainer implements Command {
 }
 
 /** Writes bytes to a stream, and waits until the stream drains or closes. */
-function written(to: PassThrough, bytes: Buffer): Promise<void> {
-  if (to.destroyed || to.write(bytes)) return Promise.resolve();
-  return new Promise((resolve) => {
-    const done = (): void => {
-      to.off('drain', done);
-      to.off('close', done);
-      resolve();
-    };
-    to.once('drain', done);
-    to.once('close', done);
-  });
+async function written(to: PassThrough, bytes: Buffer): Promise<void> {
+  if (!to.destroyed && !to.write(bytes)) await whenWritable(to);
 }

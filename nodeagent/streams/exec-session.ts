@@ -1,8 +1,7 @@
 /**
  * Connects a WebSocket stream to a running command: forwards stdin and output, then sends the exit status.
  */
-import { once } from 'node:events';
-import type { Readable, Writable } from 'node:stream';
+import type { Readable } from 'node:stream';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import {
   channel,
@@ -12,6 +11,8 @@ import {
   type Frame,
 } from '../../api/meta/streams/stream-channels.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import { aborted } from '../../lib/linked-abort.ts';
+import { whenWritable } from '../../lib/sockets.ts';
 import type { Command } from '../runtime/command.ts';
 
 /** The output streams that the client requested. */
@@ -33,11 +34,7 @@ export async function serveExec(
     const { reason, message } = asApiError(error);
     socket.close(reason === 'BadRequest' ? 'protocolError' : 'internalError', message);
   });
-  const killed = new Promise<void>((resolve) => {
-    const kill = (): void => resolve(command.kill());
-    if (socket.gone.aborted) kill();
-    else socket.gone.addEventListener('abort', kill, { once: true });
-  });
+  const killed = aborted(socket.gone).then(() => command.kill());
   await Promise.all([
     sendOutput(socket, channel.stdout, wanted.stdout ? command.stdout : drained(command.stdout)),
     sendOutput(socket, channel.stderr, wanted.stderr ? command.stderr : drained(command.stderr)),
@@ -82,7 +79,7 @@ async function takeFrame(
   const { stdin } = command;
   switch (number) {
     case channel.stdin:
-      if (stdin && !stdin.write(payload)) await writable(stdin, gone);
+      if (stdin && !stdin.write(payload)) await whenWritable(stdin, gone);
       return;
     case channel.resize:
       return command.resize(decodeSize(payload));
@@ -92,13 +89,4 @@ async function takeFrame(
     default:
       throw new ApiError('BadRequest', `unexpected frame from the client on channel ${number}`);
   }
-}
-
-/** Waits until the stream drains or closes, or the client disconnects. */
-export async function writable(stdin: Writable, gone: AbortSignal): Promise<void> {
-  if (stdin.destroyed || stdin.writableEnded) return;
-  const either = new AbortController();
-  const signal = AbortSignal.any([gone, either.signal]);
-  await Promise.race([once(stdin, 'drain', { signal }), once(stdin, 'close', { signal })]).catch(() => {});
-  either.abort();
 }

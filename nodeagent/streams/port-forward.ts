@@ -4,8 +4,8 @@ import { connect, type Socket } from 'node:net';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { channel, portChannel } from '../../api/meta/streams/stream-channels.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import { whenWritable } from '../../lib/sockets.ts';
 import { ignoreWriteResets } from '../../lib/write-resets.ts';
-import { writable } from './exec-session.ts';
 
 const portBytes = 2;
 
@@ -73,7 +73,7 @@ async function readData(socket: ChannelSocket, target: Socket): Promise<void> {
       }
       if (number !== portChannel.data)
         throw new ApiError('BadRequest', `unexpected frame from the client on channel ${number}`);
-      if (!target.destroyed && !target.write(payload)) await writable(target, socket.gone);
+      if (!target.destroyed && !target.write(payload)) await whenWritable(target, socket.gone);
     }
     target.destroy();
   } catch (error) {

@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { VolumeAttachment } from '../../api/kinds/resources.ts';
 import { attachmentName, type CsiVolumeId } from '../../api/kinds/storage/csi-volumes.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { doublingInterval, poll } from '../../lib/poll.ts';
@@ -78,12 +78,7 @@ async function currentAttachment(
   volume: CsiVolumeId,
   { node, client, clock }: CephfsOptions,
 ): Promise<string | undefined> {
-  try {
-    const name = attachmentName(volume, node);
-    const { metadata, status } = await withApiTimeout(clock, client.get(VolumeAttachment, { name }));
-    return status?.attached && metadata.deletionTimestamp === undefined ? metadata.uid : undefined;
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  }
+  const request = client.get(VolumeAttachment, { name: attachmentName(volume, node) });
+  const { metadata, status } = (await withApiTimeout(clock, request).catch(undefinedIfNotFound)) ?? {};
+  return status?.attached && metadata?.deletionTimestamp === undefined ? metadata?.uid : undefined;
 }

@@ -2,6 +2,7 @@
 import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
+import { signalProcess } from '../runtime/process-id.ts';
 
 export const cephFuse = 'ceph-fuse';
 const pollMs = 100;
@@ -16,12 +17,7 @@ interface StopOptions {
 /** Stops the processes whose mount point is at or below a real path. Returns whether all have exited in time. */
 export async function stopClients(path: string, { signal, timeoutMs, clock }: StopOptions): Promise<boolean> {
   let pids = await clientsAt(path, await readdir('/proc').catch(() => []));
-  for (const pid of pids)
-    try {
-      process.kill(Number(pid), signal);
-    } catch {
-      // The process has exited by itself.
-    }
+  for (const pid of pids) signalProcess(Number(pid), signal.replace('SIG', ''));
   const haveExited = async (): Promise<boolean> => {
     pids = await clientsAt(path, pids);
     return pids.length === 0;

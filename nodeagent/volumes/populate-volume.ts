@@ -20,7 +20,7 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hasCode, ifMissing } from '../../lib/errors.ts';
+import { ifMissing, undefinedIfCode } from '../../lib/errors.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { applyFsGroup } from './volume-group.ts';
 
@@ -85,9 +85,7 @@ async function copyChildren(
   options: PopulateOptions,
 ): Promise<void> {
   // Unlike rm, unlink never descends into a directory that a container has put there.
-  await unlink(staged).catch((error: unknown) => {
-    if (!hasCode(error, 'ENOENT')) throw error;
-  });
+  await unlink(staged).catch(undefinedIfCode('ENOENT'));
   const existing = new Set(await readdir(below(to, '.')));
   for (const name of await readdir(from)) {
     if (options.isCancelled?.()) throw new Error('the copy was cancelled');

@@ -21,7 +21,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import type { Projection } from '../../api/kinds/tasks/volume-types/file-sources.ts';
-import { hasCode } from '../../lib/errors.ts';
+import { ifMissing, undefinedIfCode } from '../../lib/errors.ts';
 import type { ConfigData } from './config-source.ts';
 
 export interface ProjectedFile {
@@ -94,10 +94,7 @@ async function writeVersion(
 async function linkNames(volume: string, path = ''): Promise<void> {
   const directory = join(volume, path);
   const targetOf = (name: string): string => relative(directory, join(volume, '..data', path, name));
-  const wanted = await readdir(join(volume, '..data', path)).catch((error: unknown): string[] => {
-    if (hasCode(error, 'ENOENT', 'ENOTDIR')) return [];
-    throw error;
-  });
+  const wanted = await readdir(join(volume, '..data', path)).catch(ifMissing<string[]>([]));
   const present = await readdir(directory, { withFileTypes: true });
   const [wantedNames, presentNames] = [new Set(wanted), new Set(present.map(({ name }) => name))];
   for (const entry of present.filter(({ name }) => path !== '' || !name.startsWith('..'))) {
@@ -107,9 +104,7 @@ async function linkNames(volume: string, path = ''): Promise<void> {
       await rm(file, { force: true });
   }
   for (const name of wanted.filter((each) => !presentNames.has(each)))
-    await symlink(targetOf(name), join(directory, name)).catch((error: unknown) => {
-      if (!hasCode(error, 'EEXIST')) throw error;
-    });
+    await symlink(targetOf(name), join(directory, name)).catch(undefinedIfCode('EEXIST'));
 }
 
 /**

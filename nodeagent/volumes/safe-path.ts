@@ -5,7 +5,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { hasCode } from '../../lib/errors.ts';
+import { hasCode, undefinedIfCode } from '../../lib/errors.ts';
 import type { Propagation } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 
@@ -75,13 +75,7 @@ async function openIn(
     throw Object.assign(new Error(`${name} is a symbolic link`), { code: 'ELOOP' });
   } catch (error) {
     if (mode === undefined || !hasCode(error, 'ENOENT')) throw error;
-    const isMade = await mkdir(path, { mode: 0o700 }).then(
-      () => true,
-      (problem: unknown) => {
-        if (hasCode(problem, 'EEXIST')) return false;
-        throw problem;
-      },
-    );
+    const isMade = await mkdir(path, { mode: 0o700 }).then(() => true, undefinedIfCode('EEXIST'));
     const made = await open(path, directoryFlags);
     // Set the mode with chmod, because mkdir applies the agent's umask.
     if (isMade) await made.chmod(mode);

@@ -20,7 +20,7 @@
  */
 import { lstat, mkdir, open, rename, rmdir, stat, statfs, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { hasCode } from '../../lib/errors.ts';
+import { hasCode, undefinedIfCode } from '../../lib/errors.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { checkSpareBytes } from './disk-reserve.ts';
 import { fileSystemBytes, newImageLayout, reservedBytes, xfsBlockBytes } from './image-layout.ts';
@@ -155,8 +155,5 @@ async function flush(path: string): Promise<void> {
 
 /** Returns undefined only if the path does not exist. Any other error must not look like a missing image. */
 function entryAt(path: string): Promise<{ isDirectory: () => boolean } | undefined> {
-  return lstat(path).catch((error: unknown) => {
-    if (!hasCode(error, 'ENOENT')) throw error;
-    return undefined;
-  });
+  return lstat(path).catch(undefinedIfCode('ENOENT'));
 }

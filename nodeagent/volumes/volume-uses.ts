@@ -9,7 +9,7 @@
  */
 import { mkdir, readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { hasCode, ifMissing } from '../../lib/errors.ts';
+import { ifMissing, undefinedIfCode } from '../../lib/errors.ts';
 import type { VolumeUse } from './mounter.ts';
 import { unmountAt } from './task-directory.ts';
 
@@ -48,18 +48,14 @@ export async function createMountPoint(path: string): Promise<void> {
 /** Unmounts and removes a mount point, so that a mount command that still waits for its server cannot succeed later. */
 export async function removeMountPoint(path: string): Promise<void> {
   await unmountAt(path);
-  await rmdir(path).catch((error: unknown) => {
-    if (!hasCode(error, 'ENOENT')) throw error;
-  });
+  await rmdir(path).catch(undefinedIfCode('ENOENT'));
 }
 
 /** Unmounts every volume of a node whose agent and tasks have stopped. */
 export async function removeMountPoints(rootDirectory: string): Promise<void> {
+  // Leave a non-empty directory. Its files are on the node's own disk, as rmdir fails with EBUSY on a mount point.
   for (const name of await entriesOf(mountPointsIn(rootDirectory)))
-    await removeMountPoint(mountPointOf(rootDirectory, name)).catch((error: unknown) => {
-      // Leave a non-empty directory. Its files are on the node's own disk, as rmdir fails with EBUSY on a mount point.
-      if (!hasCode(error, 'ENOTEMPTY')) throw error;
-    });
+    await removeMountPoint(mountPointOf(rootDirectory, name)).catch(undefinedIfCode('ENOTEMPTY'));
 }
 
 function entriesOf(directory: string): Promise<string[]> {

@@ -4,7 +4,7 @@
  */
 import { apiVersionOf } from '../../api/kinds/names.ts';
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
@@ -62,11 +62,7 @@ export async function untilServed(client: Client, resource: ApiResource, clock: 
 }
 
 async function isServed(client: Client, { apiVersion, plural }: ApiResource): Promise<boolean> {
-  try {
-    const list = (await client.raw(`/apis/${apiVersion}`)) as { resources: { name: string }[] };
-    return list.resources.some(({ name }) => name === plural);
-  } catch (error) {
-    if (error instanceof ApiError && error.reason === 'NotFound') return false;
-    throw error;
-  }
+  const list = await client.raw(`/apis/${apiVersion}`).catch(undefinedIfNotFound);
+  const { resources = [] } = (list ?? {}) as { resources?: { name: string }[] };
+  return resources.some(({ name }) => name === plural);
 }

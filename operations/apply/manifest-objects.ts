@@ -3,7 +3,7 @@
  * before the first write, so a typo in the last document cannot leave a partial apply.
  */
 
-import { ApiError, asApiError, type Cause } from '../../api/meta/api-error.ts';
+import { ApiError, asApiError, type Cause, hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { ClusterAccess } from '../objects/cluster-access.ts';
 import type { ApiResource } from '../objects/discovery.ts';
@@ -62,7 +62,7 @@ async function resourceOf(
   try {
     return await discovery.ofKind(apiVersion, kind);
   } catch (error) {
-    if (!hasReasonNotFound(error)) throw error;
+    if (!hasReason(error, 'NotFound')) throw error;
     const defined = definedKind(manifests, apiVersion, kind);
     if (defined) return defined;
     throw errorAt(place('kind'), error.message);
@@ -91,10 +91,6 @@ function desiredObject(
     metadata: { ...metadata, namespace: metadata.namespace || options.current },
   };
   return { manifest, resource, object };
-}
-
-function hasReasonNotFound(error: unknown): error is ApiError {
-  return error instanceof ApiError && error.reason === 'NotFound';
 }
 
 function atPlace(manifest: Manifest, field: string, act: () => void): void {

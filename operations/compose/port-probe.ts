@@ -1,5 +1,5 @@
 /** Finds out whether an address of a local cluster accepts TCP connections. */
-import { connect } from 'node:net';
+import { connects } from '../../lib/sockets.ts';
 
 interface Probe {
   host: string;
@@ -20,10 +20,5 @@ export async function accepts(
     const args = [...enter, process.execPath, '-e', scriptFor({ host, port, timeout: timeoutMs })];
     return !(await execa(command, args, { reject: false, stdio: 'ignore' })).failed;
   }
-  const socket = connect({ host, port, timeout: timeoutMs });
-  return new Promise<boolean>((resolve) => {
-    socket.once('connect', () => resolve(true));
-    socket.once('timeout', () => resolve(false));
-    socket.on('error', () => resolve(false));
-  }).finally(() => socket.destroy());
+  return connects({ host, port, timeout: timeoutMs });
 }

@@ -1,7 +1,7 @@
 /** Orders the deletion of several Queues, because the API server refuses to delete a queue that has children. */
 import { Queue } from '../../api/kinds/resources.ts';
 import { QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Located } from './object-source.ts';
 
@@ -11,12 +11,9 @@ export async function childQueuesFirst(client: Client, objects: Located[]): Prom
     resource.group === Queue.group && resource.kind === Queue.kind;
   const queues = objects.filter(isQueue);
   if (queues.length < 2) return objects;
-  try {
-    const outline = new QueueTree((await client.list(Queue)).items).outline();
-    const depths = new Map(outline.map(({ queue, depth }) => [queue.metadata.name, depth]));
-    queues.sort((left, right) => (depths.get(right.key.name) ?? 0) - (depths.get(left.key.name) ?? 0));
-  } catch (error) {
-    if (!hasReason(error, 'Forbidden')) throw error;
-  }
+  const stored = await client.list(Queue).catch(undefinedIf('Forbidden'));
+  const outline = new QueueTree(stored?.items ?? []).outline();
+  const depths = new Map(outline.map(({ queue, depth }) => [queue.metadata.name, depth]));
+  queues.sort((left, right) => (depths.get(right.key.name) ?? 0) - (depths.get(left.key.name) ?? 0));
   return objects.map((object) => (isQueue(object) ? queues.shift()! : object));
 }

@@ -98,12 +98,8 @@ async function filesOf({ directory, home }: UploadRequest): Promise<ProjectFiles
 
 /** Returns no labels if the user may not read the namespace. The API server still enforces its policies. */
 async function namespaceLabels({ client, namespace, signal }: RunContext): Promise<Record<string, string>> {
-  try {
-    return (await client.get(Namespace, { name: namespace }, { signal })).metadata.labels ?? {};
-  } catch (error) {
-    if (hasReason(error, 'Forbidden')) return {};
-    throw error;
-  }
+  const found = await client.get(Namespace, { name: namespace }, { signal }).catch(undefinedIf('Forbidden'));
+  return found?.metadata.labels ?? {};
 }
 
 /** Throws ApiError NotFound for a claim that does not exist, because the task would wait for it forever. */

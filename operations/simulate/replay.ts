@@ -7,6 +7,7 @@ import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { tryParseJson } from '../../lib/json.ts';
 import {
   chooseProfile,
   type ProfileFlags,
@@ -42,13 +43,8 @@ interface Header {
 }
 
 function headerOf(line: string | undefined, file: string): Header {
-  try {
-    const header = JSON.parse(line ?? '') as { name?: unknown; settings?: ProfileSettings; lends?: boolean };
-    if (typeof header.name === 'string' && header.settings)
-      return { name: header.name, settings: header.settings, lends: header.lends ?? true };
-  } catch {
-    // Ignore the JSON parse error. The code below reports that the file is not a scheduler recording, as it
-    // does for an invalid header.
-  }
+  const header = tryParseJson<{ name?: unknown; settings?: ProfileSettings; lends?: boolean }>(line);
+  if (typeof header?.name === 'string' && header.settings)
+    return { name: header.name, settings: header.settings, lends: header.lends ?? true };
   throw new ApiError('BadRequest', `${file} is not a scheduler recording`);
 }

@@ -6,6 +6,7 @@ import { Ingress, type Job, Node, type Secret, Task } from '../../api/kinds/reso
 import { isProblem } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { certificateIn, isValidFor } from '../../controllers/networking/ingress/certificate.ts';
+import { tryOrUndefined } from '../../lib/errors.ts';
 import { age } from '../../lib/terminal/age.ts';
 import type { Cause } from './causes/finding.ts';
 import { Remedies, templateRemedies, workloadOf } from './causes/remedies.ts';
@@ -304,9 +305,6 @@ function otherSuspects({ failure, histories, graph }: Inquiry, certainty: Certai
 }
 
 function hasValidCertificate(secret: KubeObject, nowMs: number): boolean {
-  try {
-    return Date.parse(new X509Certificate(decodedData(secret)['tls.crt'] ?? '').validTo) > nowMs;
-  } catch {
-    return false;
-  }
+  const certificate = tryOrUndefined(() => new X509Certificate(decodedData(secret)['tls.crt'] ?? ''));
+  return certificate !== undefined && Date.parse(certificate.validTo) > nowMs;
 }

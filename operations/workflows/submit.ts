@@ -2,6 +2,7 @@
 import { Workflow, type WorkflowTemplate } from '../../api/kinds/resources.ts';
 import { unknownName, type ValueType, valueProblem } from '../../api/kinds/workflows/values.ts';
 import type { Client } from '../../client/client.ts';
+import { tryOrUndefined } from '../../lib/errors.ts';
 import { hasFraction, lostNumberIn } from '../../lib/json.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 
@@ -57,12 +58,7 @@ const expected: Record<Exclude<ValueType, 'string'>, string> = {
 
 function parseValue(text: string, { name, type }: { name: string; type: ValueType }): unknown {
   if (type === 'string') return text;
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    // Reported below, like a value of the wrong type.
-  }
+  const value = tryOrUndefined<unknown>(() => JSON.parse(text));
   const lost = value === undefined ? undefined : lostNumberIn(text);
   if (lost !== undefined)
     throw new UsageError(

@@ -1,5 +1,6 @@
 /** Routing by URL fragment, such as `#/jobs/default/web?tab=logs`. */
 import { fromEvent } from 'rxjs';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import type { ObjectAddress } from '../../protocol/kinds.ts';
 import { useObserved } from '../data/observed.ts';
 import { withQuery } from '../data/request.ts';
@@ -36,9 +37,5 @@ export function replaceParameters(parameters: Parameters): void {
 }
 
 function decoded(segment: string): string {
-  try {
-    return decodeURIComponent(segment);
-  } catch {
-    return segment;
-  }
+  return tryOrUndefined(() => decodeURIComponent(segment)) ?? segment;
 }

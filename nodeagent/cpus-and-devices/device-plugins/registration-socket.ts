@@ -5,8 +5,9 @@
 import { once } from 'node:events';
 import { chmodSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { type FileHandle, mkdir, open } from 'node:fs/promises';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { connects } from '../../../lib/sockets.ts';
 import { handlePath } from '../../volumes/safe-path.ts';
 
 const socketName = 'kubelet.sock';
@@ -34,7 +35,7 @@ export class RegistrationSocket {
     await mkdir(this.#directory, { recursive: true, mode: 0o755 });
     this.#handle = await open(this.#directory);
     const path = this.pathOf(socketName);
-    if (await isListening(path))
+    if (await connects({ path: path }))
       throw new Error(
         `another program, such as a kubelet, listens on ${join(this.#directory, socketName)}, so device plugins cannot register with this node; stop that program, or set --host-root`,
       );
@@ -50,17 +51,5 @@ export class RegistrationSocket {
     this.#server?.close();
     await this.#handle?.close();
     [this.#server, this.#handle] = [undefined, undefined];
-  }
-}
-
-async function isListening(path: string): Promise<boolean> {
-  const socket = connect(path);
-  try {
-    await once(socket, 'connect');
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.destroy();
   }
 }

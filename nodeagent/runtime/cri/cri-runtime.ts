@@ -13,7 +13,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { ifMissing, messageOf } from '../../../lib/errors.ts';
@@ -251,12 +251,8 @@ export class CriRuntime implements Runtime {
   }
 
   async state(cid: string): Promise<ContainerState> {
-    try {
-      return await this.#stateOf((await this.#engine.existing(cid)).id);
-    } catch (error) {
-      if (hasReason(error, 'NotFound')) return { status: 'absent' };
-      throw error;
-    }
+    const state = this.#engine.existing(cid).then(({ id }) => this.#stateOf(id));
+    return (await state.catch(undefinedIfNotFound)) ?? { status: 'absent' };
   }
 
   async #stateOf(containerId: string): Promise<ContainerState> {

@@ -6,7 +6,6 @@
  * Invariant: the session stops reading from the connection while the reader of its output applies
  * backpressure. When the connection closes, all streams end.
  */
-import { once } from 'node:events';
 import { request } from 'node:http';
 import { type Duplex, PassThrough, Writable } from 'node:stream';
 import { ApiError, asApiError } from '../../../api/meta/api-error.ts';
@@ -18,6 +17,7 @@ import {
 } from '../../../api/meta/streams/spdy-frames.ts';
 import { SpdyHeaderWriter } from '../../../api/meta/streams/spdy-header-writer.ts';
 import { exitCodeOf } from '../../../api/meta/streams/stream-channels.ts';
+import { whenWritable } from '../../../lib/sockets.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { type Command, couldNotRun, type ExecEnd } from '../command.ts';
 import type { AttachStreamOptions } from '../runtime.ts';
@@ -131,11 +131,7 @@ export class EngineCommand implements Command {
 
 /** Writes data to a stream, and waits until the stream drains or closes. */
 async function writeWithBackpressure(data: Buffer, to: PassThrough): Promise<void> {
-  if (to.destroyed || to.write(data)) return;
-  const over = new AbortController();
-  const { signal } = over;
-  await Promise.race([once(to, 'drain', { signal }), once(to, 'close', { signal })]).catch(() => {});
-  over.abort();
+  if (!to.destroyed && !to.write(data)) await whenWritable(to);
 }
 
 function upgraded(url: string): Promise<Duplex> {

@@ -2,6 +2,7 @@
  * Checks that an external container engine (--cri-endpoint) is configured in a way that the agent supports.
  */
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { tryParseJson } from '../../../lib/json.ts';
 import { CriClient } from './cri-client.ts';
 
 /** The relevant part of the configuration that containerd reports in its CRI status. */
@@ -44,9 +45,5 @@ export function settingsProblem({ config = '{}' }: Record<string, string>): stri
 
 /** Parses the engine's reported configuration. Engines other than containerd may not report JSON. */
 function parsed(config: string): Settings {
-  try {
-    return JSON.parse(config);
-  } catch {
-    return {};
-  }
+  return tryParseJson(config) ?? {};
 }

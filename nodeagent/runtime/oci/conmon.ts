@@ -5,11 +5,12 @@
 // This module uses child_process instead of the execa library. execa's extra CPU cost would slow down the
 // start of every task (docs/design/0008).
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { systemClock } from '../../../lib/clock.ts';
 import { tryParseJson } from '../../../lib/json.ts';
+import { readIfExists } from '../../cgroup/cgroup-files.ts';
 import { toolEnvironment } from '../../command.ts';
+import { signalProcess } from '../process-id.ts';
 import type { ContainerStartFailure } from '../runtime.ts';
 
 export interface SupervisorOptions {
@@ -64,19 +65,16 @@ export async function createUnderConmon(
     pipe.destroy(new Error(`conmon did not create the container within ${timeoutMs} ms`));
   });
   const [line, end] = await Promise.all([firstLine(pipe), ended]).finally(() => limit.cancel());
-  const answer = parseAnswer(line);
+  const answer = tryParseJson<{ data: number; message?: string }>(line);
   if (answer && answer.data > 0) return undefined;
   return { reason: 'ContainerCannotRun', message: (answer?.message ?? end).trim() };
 }
 
 /** Kills the daemonized conmon process. If runc is still creating the container, runc exits too. */
 function killConmon({ runDirectory }: SupervisorOptions): void {
-  try {
-    const pid = Number(readFileSync(`${runDirectory}/conmon.pid`, 'utf8'));
-    if (pid > 0) process.kill(pid, 'SIGKILL');
-  } catch {
-    // Ignore the error. Either conmon has not written its PID file yet, or it has already exited.
-  }
+  // conmon may not have written its PID file yet.
+  const pid = Number(readIfExists(`${runDirectory}/conmon.pid`));
+  if (pid > 0) signalProcess(pid, 'KILL');
 }
 
 function argumentsOf(options: SupervisorOptions): string[] {
@@ -101,8 +99,4 @@ async function firstLine(pipe: Readable): Promise<string> {
     if (text.includes('\n')) break;
   }
   return text;
-}
-
-function parseAnswer(line: string): { data: number; message?: string } | undefined {
-  return tryParseJson(line);
 }

@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import type { Clock } from '../../../lib/clock.ts';
+import { tryParseJson } from '../../../lib/json.ts';
 import { poll } from '../../../lib/poll.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { toolEnvironment, tryCommand } from '../../command.ts';
@@ -216,10 +217,6 @@ function endOf(child: Child): Promise<number | null | Error> {
  * …"}`.
  */
 export function lastMessage(log: string): string {
-  const line = log.trim().split('\n').at(-1) ?? '';
-  try {
-    return (JSON.parse(line) as { msg: string }).msg;
-  } catch {
-    return 'the container runtime could not start the command, and logged no reason';
-  }
+  const entry = tryParseJson<{ msg: string }>(log.trim().split('\n').at(-1));
+  return entry?.msg ?? 'the container runtime could not start the command, and logged no reason';
 }

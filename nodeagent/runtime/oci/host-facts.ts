@@ -3,6 +3,7 @@
 import { access, readFile } from 'node:fs/promises';
 import { capabilityNames } from '../../../api/kinds/tasks/capabilities-and-signals.ts';
 import { hardLimit } from '../../../lib/hard-limit.ts';
+import { succeeds } from '../../../lib/succeeds.ts';
 import { hasSwapAccounting } from '../../cgroup/cgroup-files.ts';
 import { isRootless } from '../../rootless.ts';
 import type { ContainerRoot } from '../runtime.ts';
@@ -75,9 +76,6 @@ export async function withPrivatePaths(
   return { ...host, privatePaths: findPrivatePaths((await scan?.paths()) ?? []) };
 }
 
-function existing(path: string): Promise<string | undefined> {
-  return access(path).then(
-    () => path,
-    () => undefined,
-  );
+async function existing(path: string): Promise<string | undefined> {
+  return (await succeeds(access(path))) ? path : undefined;
 }

@@ -1,5 +1,6 @@
 /** `upload` volumes: a temporary directory into which the agent unpacks an Upload. */
 import { messageOf } from '../../../lib/errors.ts';
+import { unlessAborted } from '../../../lib/linked-abort.ts';
 import { unpackUpload } from '../unpack-upload.ts';
 import { openTemporary } from './empty-dir.ts';
 import type { TaskVolume, VolumePlugin } from './volume-plugin.ts';
@@ -25,13 +26,7 @@ async function download(
 ): Promise<void> {
   if (!uploads) throw new Error('this node does not support upload volumes');
   // Other tasks share the download, so a task that stops does not cancel it.
-  const archive = await new Promise<Buffer[]>((resolve, reject) => {
-    const giveUp = (): void => reject(signal.reason);
-    signal.addEventListener('abort', giveUp);
-    void uploads
-      .read({ namespace: record.task.metadata.namespace, name: source.name })
-      .then(resolve, reject)
-      .finally(() => signal.removeEventListener('abort', giveUp));
-  });
+  const key = { namespace: record.task.metadata.namespace, name: source.name };
+  const archive = await unlessAborted(uploads.read(key), signal);
   await unpackUpload(archive, directory, signal);
 }

@@ -167,11 +167,7 @@ export async function findTool(name: string): Promise<string> {
   if (name.startsWith('/')) return name;
   for (const directory of toolEnvironment.PATH.split(':')) {
     const path = join(directory, name);
-    if (await canExecute(path)) return path;
+    if (await succeeds(access(path, constants.X_OK))) return path;
   }
   return name;
-}
-
-function canExecute(path: string): Promise<boolean> {
-  return succeeds(access(path, constants.X_OK));
 }
