@@ -8,25 +8,13 @@ import { join } from 'node:path';
 import type { ClusterConfig } from '../client/access/cluster-config.ts';
 import { kubeconfigPaths } from '../client/access/kubeconfig-paths.ts';
 import { clusterNames } from '../cluster/cluster-names.ts';
-import type { Clock } from '../lib/clock.ts';
-import type { Output } from '../lib/terminal/output.ts';
-import type { Terminal } from '../lib/terminal/terminal.ts';
 import { UsageError } from '../lib/usage-error.ts';
 import type { CommandContext } from './command.ts';
 import { printServerWarning } from './output/server-warning.ts';
 import type { ClusterAddress, GlobalOptions, Session } from './session.ts';
 import { clientVersion } from './version.ts';
 
-export interface CliEnvironment {
-  io: Output;
-  clock: Clock;
-  env: Readonly<Record<string, string | undefined>>;
-  signal: AbortSignal;
-  stdin: () => Promise<Buffer>;
-  terminal: Terminal;
-  /** Sets how long the command may take to exit after Ctrl-C. Called by commands that need extra time. */
-  setExitTimeout: (ms: number) => void;
-  handleSignals?: CommandContext['handleSignals'];
+export interface CliEnvironment extends Omit<CommandContext, 'session' | 'kubeconfigFiles'> {
   /** Opens a session with the cluster. Outside of tests, this is the function `openSession`. */
   connect: (context: CommandContext, options: GlobalOptions) => Promise<Session>;
 }

@@ -36,21 +36,13 @@ export interface GetParameters {
   signal?: AbortSignal | undefined;
 }
 
-export interface ListParameters {
+export interface ListParameters extends Omit<GetParameters, 'asOf'> {
   /** The namespace to list. If unset, all namespaces are listed. */
   namespace?: string | undefined;
   labelSelector?: string | undefined;
   fieldSelector?: string | undefined;
   limit?: number | undefined;
   continue?: string | undefined;
-  resourceVersion?: string | undefined;
-  resourceVersionMatch?: 'Exact' | 'NotOlderThan' | undefined;
-  /**
-   * If set, lists the objects as they were at this time (Unix milliseconds). The data comes from the API
-   * server's object history, which covers the kinds that users create and edit, and is retained for weeks.
-   */
-  at?: number | undefined;
-  signal?: AbortSignal | undefined;
 }
 
 export interface WatchParameters

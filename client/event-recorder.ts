@@ -14,7 +14,7 @@ import { defaultNamespace, podReference } from '../api/kinds/names.ts';
 import { Event } from '../api/kinds/resources.ts';
 import { hasReason, isNamespaceTerminating } from '../api/meta/api-error.ts';
 import { type KubeObject, timestamp } from '../api/meta/object-meta.ts';
-import { type Clock, sleep, systemClock } from '../lib/clock.ts';
+import { type Clock, sleep, systemClock, waitAtMost } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import { RecentMap } from '../lib/recent-map.ts';
@@ -171,10 +171,7 @@ export class EventRecorder {
   /** Flushes queued events for up to `graceMs`, then discards the rest. */
   async stop({ graceMs = 1_000 } = {}): Promise<void> {
     this.#ending.abort();
-    const graceOver = new AbortController();
-    const drained = Promise.all([this.#queue.shutdown(), this.#worker]);
-    await Promise.race([drained, sleep(this.#clock, graceMs, graceOver.signal)]);
-    graceOver.abort();
+    await waitAtMost(this.#clock, graceMs, Promise.all([this.#queue.shutdown(), this.#worker]));
     this.#queue.clear();
   }
 

@@ -361,3 +361,9 @@ function warningsOf({ headers }: TransportHead): string[] {
   const lines = [headers['warning'] ?? []].flat().join(', ');
   return [...lines.matchAll(warningText)].map(([, text = '']) => text.replace(/\\(.)/g, '$1'));
 }
+
+/** Connects for the duration of `use`. */
+export function withClient<T>(config: ClusterConfig, use: (client: HttpClient) => Promise<T>): Promise<T> {
+  const client = connect(config);
+  return use(client).finally(() => client.close());
+}

@@ -15,7 +15,7 @@ import { setMaxListeners } from 'node:events';
 import type { Resource } from '../api/kinds/resources.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
-import { type Clock, sleep, systemClock } from '../lib/clock.ts';
+import { type Clock, systemClock, waitAtMost } from '../lib/clock.ts';
 import type { FairTurns } from '../lib/fair-turns.ts';
 import { aborted } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -165,11 +165,7 @@ export class ControllerRuntime {
       queue.clear();
       return queue.shutdown();
     });
-    if (graceMs > 0) {
-      const graceOver = new AbortController();
-      await Promise.race([Promise.all(drained), sleep(this.#clock, graceMs, graceOver.signal)]);
-      graceOver.abort();
-    }
+    if (graceMs > 0) await waitAtMost(this.#clock, graceMs, Promise.all(drained));
     this.#abort.abort(new ApiError('ServiceUnavailable', 'the controllers are stopping'));
     await this.#work;
     await Promise.all([...this.#informers.values()].map((informer) => informer.stop()));

@@ -38,8 +38,8 @@ export function aborted(signal: AbortSignal): Promise<void> {
 }
 
 /** Waits for work that cannot be cancelled. Rejects with the signal's reason if the signal aborts first. */
-export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   const wait = new LinkedAbort(signal);
-  const givenUp = aborted(wait.signal).then(() => Promise.reject(signal.reason));
+  const givenUp = aborted(wait.signal).then(() => Promise.reject(wait.signal.reason));
   return Promise.race([work, givenUp]).finally(() => wait.release());
 }

@@ -11,6 +11,7 @@ import { diskBandwidth, networkBandwidth } from '../../api/kinds/tasks/bandwidth
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
 import {
   formatMebibytes,
   type ResourceAmounts,
@@ -237,8 +238,4 @@ function amountText(resource: string, usage: ResourceAmounts): string {
 
 function shareText(used = 0, of: number | undefined): string {
   return of ? `${Math.round((100 * used) / of)}%` : '-';
-}
-
-function keyOf({ metadata: { namespace = '', name } }: Pick<Metrics, 'metadata'>): string {
-  return `${namespace}/${name}`;
 }

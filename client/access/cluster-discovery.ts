@@ -10,7 +10,7 @@ import { defaultNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { certificatesPinnedBy, type JoinToken } from '../../api/meta/certificates/join-token.ts';
-import { connect } from '../http-client.ts';
+import { withClient } from '../http-client.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 
 /**
@@ -54,10 +54,9 @@ export async function discoverCluster(server: string, token: JoinToken): Promise
 
 /** Returns the PEM-encoded CA certificates that the server publishes. */
 export async function fetchClusterCa(config: ClusterConfig): Promise<string> {
-  const client = connect(config);
   try {
     const key = { namespace: publicNamespace, name: clusterInfo };
-    return caFromClusterInfo((await client.get(ConfigMap, key)).data);
+    return caFromClusterInfo((await withClient(config, (client) => client.get(ConfigMap, key))).data);
   } catch (error) {
     if (error instanceof ApiError && !hasReason(error, 'NotFound', 'Unauthorized', 'Forbidden')) throw error;
     throw new ApiError(
@@ -66,7 +65,5 @@ export async function fetchClusterCa(config: ClusterConfig): Promise<string> {
       {},
       error,
     );
-  } finally {
-    client.close();
   }
 }

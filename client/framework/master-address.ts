@@ -1,10 +1,10 @@
 /** Finds the leading Mesos master, which publishes its address on its Lease. */
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { Lease } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isLoopback } from '../../lib/ip-address.ts';
 import { loadClusterConfig } from '../access/kubeconfig.ts';
-import { connect } from '../http-client.ts';
+import { withClient } from '../http-client.ts';
 
 /** The Lease that the Mesos masters use for leader election. */
 export const masterLease = { namespace: systemNamespace, name: 'gantry-mesos' };
@@ -16,18 +16,15 @@ export const masterAddressAnnotation = 'gantry.dev/address';
  * kubeconfig context points to. Throws ApiError NotFound if that cluster has never run a Mesos master.
  */
 export async function leadingMaster(): Promise<string> {
-  const client = connect(await loadClusterConfig());
-  try {
-    const { metadata } = await client.get(Lease, masterLease);
-    const address = metadata.annotations?.[masterAddressAnnotation];
-    if (address) return urlOf(address);
-    throw new ApiError('ServiceUnavailable', 'this cluster currently has no leading Mesos master');
-  } catch (error) {
-    if (!hasReason(error, 'NotFound')) throw error;
+  const config = await loadClusterConfig();
+  const lease = await withClient(config, (client) => client.get(Lease, masterLease)).catch(
+    undefinedIfNotFound,
+  );
+  if (!lease)
     throw new ApiError('NotFound', "this cluster has no Mesos master: start one with 'gantry mesos'");
-  } finally {
-    client.close();
-  }
+  const address = lease.metadata.annotations?.[masterAddressAnnotation];
+  if (address) return urlOf(address);
+  throw new ApiError('ServiceUnavailable', 'this cluster currently has no leading Mesos master');
 }
 
 /** Turns a Mesos master's `host:port` into a URL: `http://` for a loopback address, otherwise `https://`. */

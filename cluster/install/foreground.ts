@@ -3,10 +3,10 @@
  * systemd, or in a terminal.
  */
 
-import { once } from 'node:events';
 import { openSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { aborted } from '../../lib/linked-abort.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { type Installation, logFileOf } from '../component.ts';
 import { runningSupervisor } from '../supervisor-control.ts';
@@ -53,10 +53,9 @@ export async function inForeground(
     await machine.start();
     return `running in the foreground; logs are in ${home.logs}`;
   };
-  const aborted = signal.aborted ? Promise.resolve() : once(signal, 'abort');
   try {
-    const code = await Promise.race([body(start), aborted.then(() => 0)]);
-    if (code === 0) await aborted;
+    const code = await Promise.race([body(start), aborted(signal).then(() => 0)]);
+    if (code === 0) await aborted(signal);
     return code;
   } finally {
     await machine?.end();

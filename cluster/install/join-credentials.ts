@@ -9,14 +9,14 @@ import { join } from 'node:path';
 import { clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap, Namespace } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import { readCertificate, validityOf } from '../../api/meta/certificates/certificate.ts';
 import { certificatesPinnedBy, type JoinToken } from '../../api/meta/certificates/join-token.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { discoverCluster, fetchClusterCa, serverUrlOf } from '../../client/access/cluster-discovery.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
-import { connect } from '../../client/http-client.ts';
+import { withClient } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { ClusterRanges } from '../plan.ts';
@@ -113,13 +113,9 @@ async function clusterInfoAt({
   token: _token,
   ...config
 }: ClusterConfig): Promise<Omit<JoinCredentials, 'config'>> {
-  const client = connect(config);
-  try {
-    const { data } = await client.get(ConfigMap, { namespace: publicNamespace, name: clusterInfo });
-    return { cluster: data?.['cluster'] ?? defaultServerClusterName, ranges: rangesInData(data) };
-  } finally {
-    client.close();
-  }
+  const key = { namespace: publicNamespace, name: clusterInfo };
+  const { data } = await withClient(config, (client) => client.get(ConfigMap, key));
+  return { cluster: data?.['cluster'] ?? defaultServerClusterName, ranges: rangesInData(data) };
 }
 
 /**
@@ -139,14 +135,7 @@ async function isKnownToCluster(
   // If the user gave a server address, test the node's credentials against that address only, and ignore
   // other known servers. The given address is the one that will be written to the kubeconfig.
   const { servers: _known, serversFile: _file, ...identity } = config;
-  const client = connect(server === undefined ? config : { ...identity, server: serverUrlOf(server) });
-  try {
-    await client.get(Namespace, { name: systemNamespace });
-    return true;
-  } catch (error) {
-    if (hasReason(error, 'Unauthorized', 'Forbidden')) return false;
-    throw error;
-  } finally {
-    client.close();
-  }
+  const tested = server === undefined ? config : { ...identity, server: serverUrlOf(server) };
+  const request = withClient(tested, (client) => client.get(Namespace, { name: systemNamespace }));
+  return (await request.catch(undefinedIf('Unauthorized', 'Forbidden'))) !== undefined;
 }

@@ -18,7 +18,7 @@ import { requestCertificate, serverCaSpec } from '../../client/access/certificat
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
-import { connect } from '../../client/http-client.ts';
+import { connect, withClient } from '../../client/http-client.ts';
 import { poll } from '../../lib/poll.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { addMember, promoteLearners } from '../etcd/membership.ts';
@@ -102,14 +102,9 @@ async function requestIntermediateCa(
   { name }: MachineRecord,
   config: ClusterConfig,
 ): Promise<void> {
-  const client = connect(config);
-  try {
-    const issued = await requestCertificate(client, serverCaSpec(name)).catch(explainTokenError);
-    await writeIdentity(home.pki, 'authority', issued);
-    await replaceFile(join(home.pki, 'ca.crt'), config.ca ?? '', 0o644);
-  } finally {
-    client.close();
-  }
+  const issued = withClient(config, (client) => requestCertificate(client, serverCaSpec(name)));
+  await writeIdentity(home.pki, 'authority', await issued.catch(explainTokenError));
+  await replaceFile(join(home.pki, 'ca.crt'), config.ca ?? '', 0o644);
 }
 
 /**

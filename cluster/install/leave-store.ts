@@ -3,7 +3,7 @@
 import { hasReason } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
-import { connect } from '../../client/http-client.ts';
+import { withClient } from '../../client/http-client.ts';
 import { removeMember } from '../etcd/membership.ts';
 import { addressIn, clientEndpoint, type StoreMember } from '../etcd/store-member.ts';
 import { withEtcd } from './etcd-access.ts';
@@ -53,6 +53,5 @@ export async function leaveStore(
 }
 
 async function asAdmin<T>(home: MachineHome, act: (client: Client) => Promise<T>): Promise<T> {
-  const client = connect(await loadClusterConfig([kubeconfigIn(home, 'admin')]));
-  return act(client).finally(() => client.close());
+  return withClient(await loadClusterConfig([kubeconfigIn(home, 'admin')]), act);
 }

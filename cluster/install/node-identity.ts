@@ -16,7 +16,7 @@ import {
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
-import { connect } from '../../client/http-client.ts';
+import { withClient } from '../../client/http-client.ts';
 import { writeJson } from '../host/json-file.ts';
 import { writeComponentKubeconfig } from './machine-certificates.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
@@ -31,17 +31,9 @@ export async function fetchIdentity(
   machine: MachineRecord,
   config: ClusterConfig,
 ): Promise<void> {
-  const client = connect(config);
-  try {
-    const { client: wanted } = nodeCertificates(machine.name, machine.address);
-    await writeIdentity(
-      home.pki,
-      'node-client',
-      await requestCertificate(client, wanted).catch(explainTokenError),
-    );
-  } finally {
-    client.close();
-  }
+  const { client: wanted } = nodeCertificates(machine.name, machine.address);
+  const issued = withClient(config, (client) => requestCertificate(client, wanted));
+  await writeIdentity(home.pki, 'node-client', await issued.catch(explainTokenError));
   await replaceFile(join(home.pki, 'ca.crt'), config.ca ?? '', 0o644);
   await writeComponentKubeconfig(home, { cluster: machine.cluster, url: config.server, user: 'node' });
   await writeJson(home.recordFile, machine);
@@ -64,13 +56,13 @@ export async function ensureServingCertificate(
   { name, address }: MachineRecord,
 ): Promise<void> {
   if (await servesUnder(home, address)) return;
-  const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]));
-  try {
-    const { serving } = nodeCertificates(name, address);
-    await writeIdentity(home.pki, 'node', await requestCertificate(client, serving));
-  } finally {
-    client.close();
-  }
+  const config = await loadClusterConfig([kubeconfigIn(home, 'node')]);
+  const { serving } = nodeCertificates(name, address);
+  await writeIdentity(
+    home.pki,
+    'node',
+    await withClient(config, (client) => requestCertificate(client, serving)),
+  );
 }
 
 async function servesUnder(home: MachineHome, address: string): Promise<boolean> {

@@ -4,9 +4,9 @@
  */
 import { nodeRanges, readNodeRanges } from '../../api/kinds/nodes/node-ranges.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
-import { connect } from '../../client/http-client.ts';
+import { withClient } from '../../client/http-client.ts';
 import { allAddresses, familySyntax } from '../../nodeagent/network/ip-family.ts';
 import { ensureDirectRoutes } from '../../nodeagent/network/routes/node-routes.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
@@ -17,14 +17,10 @@ export async function syncServerRoutes(
   machine: MachineRecord,
   signal: AbortSignal,
 ): Promise<void> {
-  const client = connect(await loadConfigFile(kubeconfigIn(home, 'controllers')));
-  try {
+  const config = await loadConfigFile(kubeconfigIn(home, 'controllers'));
+  await withClient(config, async (client) => {
     const { data } = await client.get(ConfigMap, nodeRanges, { signal });
     for (const address of allAddresses(machine))
       await ensureDirectRoutes(readNodeRanges(data), familySyntax(address).family);
-  } catch (error) {
-    if (!hasReason(error, 'NotFound', 'ServiceUnavailable')) throw error;
-  } finally {
-    client.close();
-  }
+  }).catch(undefinedIf('NotFound', 'ServiceUnavailable'));
 }

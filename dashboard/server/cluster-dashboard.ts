@@ -7,8 +7,7 @@ import { rm } from 'node:fs/promises';
 import { gantryVersion, withBuildMetadata } from '../../api/kinds/version.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { providersOf } from '../../client/access/provider-login.ts';
-import type { Client } from '../../client/client.ts';
-import { connect } from '../../client/http-client.ts';
+import { connect, withClient } from '../../client/http-client.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
 import { openStream } from '../../client/transport/open-stream.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -44,31 +43,18 @@ export async function serveClusterDashboard(options: ClusterDashboardOptions): P
   });
   const authenticator = new TokenAuthenticator(async (token) => {
     const config = { ...(await anonymousConfig()), token };
-    const userName = await requestOnce(config, nameOf);
+    const userName = await withClient(config, nameOf);
     return { ...viewerWith(config, options), userName };
   }, clock);
   const live = new LiveEndpoint(clock);
   const server = dashboardServer({ authenticator, live, files, signal, clock, open: loginPaths });
   serveLogin(server, authenticator, async () =>
-    withClientSecrets(await requestOnce(await anonymousConfig(), providersOf), options.authenticationConfig),
+    withClientSecrets(await withClient(await anonymousConfig(), providersOf), options.authenticationConfig),
   );
   // Remove the socket file that a killed process may have left behind.
   await rm(socket, { force: true });
   await server.listen({ path: socket });
   return server;
-}
-
-/**
- * Sends one request to the API server and then closes the connection. Unauthenticated users can trigger these
- * requests, so they must not leave connections open.
- */
-async function requestOnce<T>(config: ClusterConfig, ask: (client: Client) => Promise<T>): Promise<T> {
-  const client = connect(config);
-  try {
-    return await ask(client);
-  } finally {
-    client.close();
-  }
 }
 
 function viewerWith(config: ClusterConfig, { signal, clock }: ClusterDashboardOptions): Viewer {

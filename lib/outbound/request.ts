@@ -6,6 +6,7 @@ import { type ClientRequest, request as httpRequest, type IncomingMessage } from
 import { request as httpsRequest, type RequestOptions } from 'node:https';
 import type { SecureContext } from 'node:tls';
 import { messageOf } from '../errors.ts';
+import { unlessAborted } from '../linked-abort.ts';
 import { connectOptions } from './connect-options.ts';
 import { ConnectionPool, type TunnelOption } from './connection-pool.ts';
 import { outboundVariables } from './environment.ts';
@@ -41,7 +42,7 @@ export interface OutboundRequest extends TunnelOption {
 export async function sendOutbound(url: URL, request: OutboundRequest = {}): Promise<IncomingMessage> {
   const { guard, endpoint, signal, pool = new ConnectionPool() } = request;
   const lookingUp = endpoint ? undefined : proxyRoute(url, outboundVariables(), guard);
-  const route = await (lookingUp && untilAborted(lookingUp, signal));
+  const route = await (lookingUp && unlessAborted(lookingUp, signal));
   const isTls = url.protocol === 'https:';
   const headers = { ...request.headers, host: url.host };
   if (route && !isTls && route.address === undefined) {
@@ -69,15 +70,6 @@ export async function sendOutbound(url: URL, request: OutboundRequest = {}): Pro
 
 function tlsOptions({ tls, ca }: OutboundRequest): object {
   return tls ?? (ca ? { ca } : { secureContext: systemSecureContext() });
-}
-
-/** Rejects as soon as `signal` aborts. Used for DNS lookups, which cannot be canceled. */
-function untilAborted<T>(result: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal?.reason);
-    signal?.addEventListener('abort', abort, { once: true });
-    result.then(resolve, reject).finally(() => signal?.removeEventListener('abort', abort));
-  });
 }
 
 function idleError(timeoutMs: number): Error {

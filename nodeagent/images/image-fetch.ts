@@ -135,18 +135,9 @@ async function fetchBlobs(
     await recordDownload(options, blob.digest);
     await rename(path, blobPath(directory, blob.digest));
   };
-  const results = await Promise.allSettled(
-    blobs.map((blob) =>
-      slots
-        .run(() => one(blob))
-        .catch((error: unknown) => {
-          // Abort the other downloads, and report the first failure as the cause.
-          if (!failed.signal.aborted) failed.abort(error);
-          throw error;
-        }),
-    ),
-  );
-  if (results.some(({ status }) => status === 'rejected')) throw failed.signal.reason;
+  // The first failure aborts the other downloads, and is reported as the cause.
+  await Promise.all(blobs.map((blob) => slots.run(() => one(blob)).catch((error) => failed.abort(error))));
+  failed.signal.throwIfAborted();
 }
 
 /**

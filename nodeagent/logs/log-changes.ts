@@ -4,7 +4,7 @@
  */
 import type { FSWatcher } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Clock } from '../../lib/clock.ts';
+import { type Clock, waitAtMost } from '../../lib/clock.ts';
 import { watchDirectory } from '../watch-directory.ts';
 
 /**
@@ -30,13 +30,7 @@ export class LogChanges {
   /** Waits for the next change or poll. Resolves immediately if the log changed since the previous call. */
   async next(): Promise<void> {
     if (!this.#changed)
-      await new Promise<void>((resolve) => {
-        const timer = this.#clock.after(pollMs, resolve);
-        this.#wake = () => {
-          timer.cancel();
-          resolve();
-        };
-      });
+      await waitAtMost(this.#clock, pollMs, new Promise<void>((resolve) => (this.#wake = resolve)));
     this.#changed = false;
   }
 

@@ -64,7 +64,7 @@ export class ServiceData implements ServiceNames {
     this.#localDns = localDns;
     this.#services = new Informer({ client, resource: Service, logger, clock });
     this.#slices = new Informer({ client, resource: EndpointSlice, logger, clock });
-    for (const cache of [this.#services, this.#slices]) cache.onChange(() => this.#noteChange());
+    for (const cache of [this.#services, this.#slices]) cache.onChange(() => (this.#isCopied = false));
     this.#slices.onChange(({ object }) => this.#wakeJobWaiters(object));
     addServiceIndexes(this.#services);
     addSliceIndexes(this.#slices);
@@ -168,10 +168,6 @@ export class ServiceData implements ServiceNames {
     if (this.#hasSynced || !this.#copied)
       return { services: this.#services.cache, slices: this.#slices.cache };
     return this.#copied;
-  }
-
-  #noteChange(): void {
-    this.#isCopied = false;
   }
 
   async #copy(): Promise<void> {

@@ -12,6 +12,7 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { type Clock, sleep as pause } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
+import { LinkedAbort } from '../../lib/linked-abort.ts';
 import { readUpTo } from '../../lib/read-all.ts';
 import { TextBudget, withKnownVariables } from '../hooks/variable-references.ts';
 import type { Runtime } from '../runtime/runtime.ts';
@@ -65,11 +66,8 @@ export async function runHandler(
   target: HandlerTarget,
   { timeoutMs, clock, signal }: { timeoutMs: number; clock: Clock; signal?: AbortSignal },
 ): Promise<Outcome> {
-  const ended = new AbortController();
-  const end = (): void => ended.abort();
-  const timer = clock.after(timeoutMs, end);
-  signal?.addEventListener('abort', end, { once: true });
-  if (signal?.aborted) end();
+  const ended = new LinkedAbort(signal);
+  const timer = clock.after(timeoutMs, () => ended.abort());
   try {
     if (handler.sleep) {
       await pause(clock, handler.sleep.seconds * 1000, ended.signal);
@@ -82,7 +80,7 @@ export async function runHandler(
     return { isSuccess: false, message: messageOf(error) };
   } finally {
     timer.cancel();
-    signal?.removeEventListener('abort', end);
+    ended.release();
   }
 }
 

@@ -8,7 +8,7 @@ import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
 import { isProvisioned } from '../../api/kinds/storage/volume-names.ts';
 import { annotatedBytes, fileSystemSizeAnnotation } from '../../api/kinds/storage/volume-size.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import { type Clock, waitAtMost } from '../../lib/clock.ts';
 import { joinMetrics, metric } from '../../lib/prometheus-text.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { hasImage } from '../volumes/volume-image.ts';
@@ -53,15 +53,13 @@ export class ClaimUsage {
     const mounted = mountedClaims(records());
     if (mounted.size > 0 && !this.#measuring && clock.monotonicMs() - this.#measuredMs >= freshMs) {
       this.#measuredMs = clock.monotonicMs();
-      const done = new AbortController();
       this.#measuring = this.#measure([...mounted.values()])
         // `du` was stopped or could not start. The next measurement replaces the previous results.
         .catch(() => {})
         .finally(() => {
           this.#measuring = undefined;
-          done.abort();
         });
-      await sleep(clock, waitMs, done.signal);
+      await waitAtMost(clock, waitMs, this.#measuring);
     }
     return this.#stats.filter((stats) => mounted.get(keyOf(stats))?.path === stats.path);
   }

@@ -7,14 +7,11 @@
  * finds the container.
  */
 import { stopSignal } from '../../api/kinds/tasks/capabilities-and-signals.ts';
-import type { Happening } from '../../client/event-recorder.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { limitDisk } from '../cgroup/disk-limit.ts';
 import type { Postponement, Start } from '../hooks/hook.ts';
 import { prepare } from '../hooks/start-hooks.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
-import type { NodeFacts } from '../node/node-facts.ts';
 import { firstHealth } from '../probes/decide-probe.ts';
 import { hasProbes } from '../probes/task-probes.ts';
 import type { ContainerStartFailure, Runtime } from '../runtime/runtime.ts';
@@ -23,13 +20,13 @@ import type { ContainerTerminator } from './container-termination.ts';
 import type { RecordWriter } from './record-writer.ts';
 import { preparationDelayMs } from './restart-policy.ts';
 import { startErrorMessage } from './start-error-message.ts';
+import type { TaskContext } from './task-context.ts';
 import { isEnding, isEphemeral } from './task-order.ts';
 import { type ContainerRecord, containerId, containerSpec, type TaskRecord } from './task-record.ts';
 import { failedToStart, leaseExpiredFailure } from './terminations.ts';
 
-export interface ContainerStartOptions {
+export interface ContainerStartOptions extends TaskContext {
   runtime: Pick<Runtime, 'name' | 'create' | 'start'>;
-  node: NodeFacts;
   images: Pick<ImagePuller, 'ensure'>;
   volumes: TaskVolumes;
   tasks: () => readonly TaskRecord[];
@@ -38,8 +35,6 @@ export interface ContainerStartOptions {
   /** Stops the whole task, with all of its containers. */
   stop: (graceSeconds: number) => void;
   wake: () => void;
-  onEvent: (type: Happening['type'], reason: string, message: string) => void;
-  clock: Clock;
 }
 
 const taskStopping: Postponement = {

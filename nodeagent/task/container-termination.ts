@@ -5,25 +5,19 @@
  * those calls, so that its changes cannot race with the loop.
  */
 
-import type { Happening } from '../../client/event-recorder.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { readOutputs } from '../hooks/outputs.ts';
 import { readTerminationMessage, removeTerminationMessage } from '../hooks/termination.ts';
-import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
 import { decideAfterExit } from './decide-after-exit.ts';
+import type { TaskContext } from './task-context.ts';
 import { isForfeited, isMain, stopOf } from './task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord, type Termination } from './task-record.ts';
 import { failedToStart } from './terminations.ts';
 
-export interface ContainerTerminatorOptions {
+export interface ContainerTerminatorOptions extends TaskContext {
   runtime: Pick<Runtime, 'signal' | 'delete'>;
-  node: NodeFacts;
   volumes: Pick<TaskVolumes, 'release'>;
-  save: () => Promise<void>;
-  onEvent: (type: Happening['type'], reason: string, message: string) => void;
-  clock: Clock;
 }
 
 export class ContainerTerminator {

@@ -9,20 +9,14 @@
 
 import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
 import { aboutVolume } from '../../api/meta/message-formats.ts';
-import type { Happening } from '../../client/event-recorder.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { NodeFacts } from '../node/node-facts.ts';
 import { dataMissing } from '../volumes/claim-directories.ts';
 import type { MountProblem } from '../volumes/mount-probes.ts';
 import { bindMountPlace, taskDirectory } from '../volumes/task-directory.ts';
+import type { TaskContext } from './task-context.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
 
-export interface MountCheckOptions {
-  node: Pick<NodeFacts, 'claims' | 'mounts' | 'volumeDirectory'>;
-  save: () => Promise<void>;
+export interface MountCheckOptions extends TaskContext {
   wake: () => void;
-  onEvent: (type: Happening['type'], reason: string, message: string) => void;
-  clock: Clock;
 }
 
 type Probe = (place: string) => Promise<MountProblem | undefined>;

@@ -1,21 +1,15 @@
 /** Keeps a task's record of its listening ports and connections up to date. The task's sync loop calls it. */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../lib/clock.ts';
 import { readIfExists } from '../cgroup/cgroup-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
-import { type NodeFacts, runsContainers } from '../node/node-facts.ts';
+import { runsContainers } from '../node/node-facts.ts';
 import { containerProcesses } from '../runtime/oci/container-processes.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { remoteEndsOf, withConnectedServices } from '../stats/connected-services.ts';
 import { listeningPortsOf } from '../stats/listening-ports.ts';
+import type { TaskContext } from './task-context.ts';
 import { isReady, type TaskRecord } from './task-record.ts';
-
-interface PortCheckOptions {
-  node: NodeFacts;
-  clock: Clock;
-  save: () => Promise<void>;
-}
 
 /** How long after a container starts its ports are first checked. It needs time to open them, and starts stay fast. */
 const minAgeMs = 5000;
@@ -23,11 +17,11 @@ const maxIntervalMs = 60_000;
 
 export class PortCheck {
   readonly #record: TaskRecord;
-  readonly #options: PortCheckOptions;
+  readonly #options: TaskContext;
   #dueMs = 0;
   #checkedState = '';
 
-  constructor(record: TaskRecord, options: PortCheckOptions) {
+  constructor(record: TaskRecord, options: TaskContext) {
     this.#record = record;
     this.#options = options;
   }

@@ -10,13 +10,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { networkRates } from '../../api/kinds/tasks/bandwidth.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
-import type { Happening } from '../../client/event-recorder.ts';
 import { limitDisk } from '../cgroup/disk-limit.ts';
 import { containerCgroup, taskCgroup } from '../hooks/cgroup.ts';
-import type { NodeFacts } from '../node/node-facts.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { containerLimits, oomQosClass, wholeTaskLimits } from './limits.ts';
+import type { TaskContext } from './task-context.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
 
 type Resources = Container['resources'];
@@ -56,11 +55,8 @@ export function decideResize(current: Resources, container: Container, usedBytes
   return { do: 'apply' };
 }
 
-export interface ResizerOptions {
-  node: NodeFacts;
+export interface ResizerOptions extends Omit<TaskContext, 'clock'> {
   runtime: Pick<Runtime, 'update'>;
-  save: () => Promise<void>;
-  onEvent: (type: Happening['type'], reason: string, message: string) => void;
   nowMs: () => number;
 }
 

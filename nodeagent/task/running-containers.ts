@@ -6,14 +6,11 @@
  * task's sync loop, which calls this module to apply their results.
  */
 
-import type { Happening } from '../../client/event-recorder.ts';
 import { allDone } from '../../lib/all-done.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { containerCgroup } from '../hooks/cgroup.ts';
 import { plainVariables } from '../hooks/environment.ts';
 import { OutputFiles } from '../logs/output-files.ts';
-import type { NodeFacts } from '../node/node-facts.ts';
 import { measureCpuWait } from '../probes/cpu-wait.ts';
 import type { ContainerVariables, TaskAddress } from '../probes/handler.ts';
 import { type ProbeCount, TaskProbes } from '../probes/task-probes.ts';
@@ -25,17 +22,14 @@ import { PortCheck } from './port-check.ts';
 import { stopOnRequest } from './requested-restart.ts';
 import { Resizer } from './resize.ts';
 import { SandboxCheck } from './sandbox-check.ts';
+import type { TaskContext } from './task-context.ts';
 import { stopOf } from './task-order.ts';
 import { type ContainerRecord, containerSpec, liveCid, type TaskRecord } from './task-record.ts';
 
-export interface RunningContainersOptions {
+export interface RunningContainersOptions extends TaskContext {
   runtime: Pick<Runtime, 'run' | 'update' | 'logRotation'>;
-  node: NodeFacts;
-  save: () => Promise<void>;
   /** Requests another sync of the task. */
   wake: () => void;
-  onEvent: (type: Happening['type'], reason: string, message: string) => void;
-  clock: Clock;
   logger: Logger;
 }
 
@@ -84,9 +78,9 @@ export class RunningContainers {
     });
     this.#resizer = new Resizer(record, { node, runtime, save, onEvent, nowMs: () => clock.now() });
     this.#outputs = new OutputFiles(record, { node, runtime, clock, logger });
-    this.#sandbox = new SandboxCheck(record, { node, save, onEvent, clock });
-    this.#mounts = new MountCheck(record, { node, save, wake, onEvent, clock });
-    this.#ports = new PortCheck(record, { node, save, clock });
+    this.#sandbox = new SandboxCheck(record, options);
+    this.#mounts = new MountCheck(record, options);
+    this.#ports = new PortCheck(record, options);
     this.#hooks = new LifecycleHooks({ runtime, place, variablesOf, clock, onEnd: wake });
   }
 

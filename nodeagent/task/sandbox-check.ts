@@ -4,19 +4,10 @@
  * the task from its init containers. The kubelet does the same for a lost pod sandbox.
  */
 
-import type { Happening } from '../../client/event-recorder.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { NodeFacts } from '../node/node-facts.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
+import type { TaskContext } from './task-context.ts';
 import { reinitializeTask } from './task-order.ts';
 import { allContainersTerminated, liveCid, type SandboxLoss, type TaskRecord } from './task-record.ts';
-
-export interface SandboxCheckOptions {
-  node: Pick<NodeFacts, 'networks' | 'bootId'>;
-  save: () => Promise<void>;
-  onEvent: (type: Happening['type'], reason: string, message: string) => void;
-  clock: Clock;
-}
 
 const rebooted: SandboxLoss = {
   reason: 'StoppedWithMachine',
@@ -25,10 +16,10 @@ const rebooted: SandboxLoss = {
 
 export class SandboxCheck {
   readonly #record: TaskRecord;
-  readonly #options: SandboxCheckOptions;
+  readonly #options: TaskContext;
   #isDue = true;
 
-  constructor(record: TaskRecord, options: SandboxCheckOptions) {
+  constructor(record: TaskRecord, options: TaskContext) {
     this.#record = record;
     this.#options = options;
   }

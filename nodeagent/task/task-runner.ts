@@ -99,11 +99,11 @@ export class TaskRunner {
       runtime,
       node,
       save: () => this.#file.save(),
-      onEvent: (type: Happening['type'], reason: string, message: string) =>
-        this.#event(type, reason, message),
+      onEvent: this.#event.bind(this),
+      wake: () => this.wake(),
       clock: this.#clock,
     };
-    this.#runningContainers = new RunningContainers(record, { ...parts, wake: () => this.wake(), logger });
+    this.#runningContainers = new RunningContainers(record, { ...parts, logger });
     this.#end = new ContainerTerminator(record, { ...parts, volumes: this.#volumes });
     this.#begin = new ContainerStart(record, {
       ...parts,
@@ -113,7 +113,6 @@ export class TaskRunner {
       file: this.#file,
       end: this.#end,
       stop: (graceSeconds) => this.stop(graceSeconds),
-      wake: () => this.wake(),
     });
     this.#loop = new Loop({
       name: 'task',

@@ -13,10 +13,5 @@ export async function withApiTimeout<T>(clock: Clock, answer: Promise<T>): Promi
   const late = sleep(clock, maxWaitMs, answered.signal).then(() => {
     throw new ApiError('Timeout', `the API server did not respond within ${maxWaitMs / 1000} s`);
   });
-  try {
-    return await Promise.race([answer, late]);
-  } finally {
-    late.catch(() => {});
-    answered.abort();
-  }
+  return Promise.race([answer, late]).finally(() => answered.abort());
 }

@@ -4,7 +4,7 @@
  * copy while the API server is unreachable.
  */
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { withApiTimeout } from './api-timeout.ts';
@@ -40,25 +40,17 @@ export class ConfigSource {
     const id = `${kind}/${key.namespace}/${key.name}@${asOf ?? 'now'}`;
     const answer = this.#cache.get(id) ?? {
       atMs: nowMs,
-      data: withApiTimeout(this.#clock, this.#fetch(kind, key, asOf)),
+      data: withApiTimeout(this.#clock, this.#fetch(kind, key, asOf).catch(undefinedIfNotFound)),
     };
     this.#cache.set(id, answer);
     answer.data.catch(() => this.#cache.delete(id));
     return answer.data;
   }
 
-  async #fetch(kind: ConfigKind, key: ObjectKey, asOf: string | undefined): Promise<ConfigData | undefined> {
-    const then = asOf === undefined ? {} : { asOf };
-    try {
-      return kind === 'secret'
-        ? decoded({}, (await this.#client.get(Secret, key, then)).data)
-        : await this.#client
-            .get(ConfigMap, key, then)
-            .then(({ data, binaryData }) => decoded(data, binaryData));
-    } catch (error) {
-      if (hasReason(error, 'NotFound')) return undefined;
-      throw error;
-    }
+  async #fetch(kind: ConfigKind, key: ObjectKey, asOf: string | undefined): Promise<ConfigData> {
+    if (kind === 'secret') return decoded({}, (await this.#client.get(Secret, key, { asOf })).data);
+    const { data, binaryData } = await this.#client.get(ConfigMap, key, { asOf });
+    return decoded(data, binaryData);
   }
 }
 

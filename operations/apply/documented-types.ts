@@ -3,7 +3,7 @@
  * being applied, or else from the API server's OpenAPI schema.
  */
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { schemaReader } from '../objects/documented-schema.ts';
@@ -29,14 +29,11 @@ export class DocumentedTypes {
     const { apiVersion } = resource;
     const known = this.#readers.get(apiVersion) ?? schemaReader(this.#client, resource);
     this.#readers.set(apiVersion, known);
-    try {
-      const reader = await known;
+    const type = known.then((reader) => {
       const schema = reader.kindSchema(resource);
       return schema && typeOf(reader, schema);
-    } catch (error) {
-      if (hasReason(error, 'NotFound')) return undefined;
-      throw error;
-    }
+    });
+    return type.catch(undefinedIfNotFound);
   }
 
   #definedSchema({ group, kind, version }: ApiResource): OpenApiSchema | undefined {

@@ -7,6 +7,7 @@ import type { Resource } from '../../api/kinds/resources.ts';
 import type { AnyObject, KubeObject, ManagedFieldsEntry } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
 import { isJsonObject } from '../../lib/json.ts';
+import { sumBy } from '../../lib/sum.ts';
 import type { Json } from './canonical-json.ts';
 import type { DesiredObject } from './manifest-objects.ts';
 import { workflowSpecOf } from './template-names.ts';
@@ -45,10 +46,7 @@ export function needsServer(modified: AnyObject, live: AnyObject | undefined): b
   if (live && hasNullMember(workflowSpecOf(modified)?.arguments)) return true;
   const { annotations = {} } = modified.metadata;
   // The values have not been validated yet, and YAML reads an empty one as null.
-  const bytes = Object.entries(annotations).reduce(
-    (sum, [key, value]) => sum + Buffer.byteLength(key) + Buffer.byteLength(String(value)),
-    0,
-  );
+  const bytes = sumBy(Object.entries(annotations).flat(), (text) => Buffer.byteLength(String(text)));
   const remembers = live !== undefined && live.metadata.annotations?.[lastAppliedAnnotation] === undefined;
   return bytes > maxAnnotationBytes || (remembers && live.metadata.managedFields?.some(isOurs) === true);
 }

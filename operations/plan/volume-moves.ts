@@ -12,6 +12,7 @@ import { annotatedBytes, usedBytesAnnotation } from '../../api/kinds/storage/vol
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatRoundedBytes } from '../../api/meta/quantity.ts';
 import { humanDuration } from '../../lib/duration.ts';
+import { sumBy } from '../../lib/sum.ts';
 import type { Profile } from '../../scheduler/core/profile.ts';
 import { type MovePlacement, planMoves } from '../../scheduler/what-if/plan-moves.ts';
 import type { ClusterSnapshot } from '../cluster-snapshot.ts';
@@ -54,9 +55,9 @@ export function planVolumeMoves(
   const wanted = groups.map((group) => ({ claims: group.map(({ claim }) => keyOf(claim)), avoid }));
   const { placements, cluster: after } = planMoves(cluster, wanted);
   const moves = groups.map((group, index) => {
-    const bytes = group.reduce(
-      (sum, { volume }) => sum + (annotatedBytes(volume, usedBytesAnnotation) ?? bytesOf(volume)),
-      0,
+    const bytes = sumBy(
+      group,
+      ({ volume }) => annotatedBytes(volume, usedBytesAnnotation) ?? bytesOf(volume),
     );
     return {
       ...placements[index]!,

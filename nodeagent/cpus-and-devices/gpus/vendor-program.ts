@@ -6,6 +6,7 @@
 import { stat } from 'node:fs/promises';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { type Clock, sleep } from '../../../lib/clock.ts';
+import { LinkedAbort } from '../../../lib/linked-abort.ts';
 import { boundedCommand } from '../../bounded-command.ts';
 import { toolEnvironment } from '../../command.ts';
 
@@ -47,17 +48,14 @@ export class VendorProgram {
     if (!found) throw new Error(`${this.#name} is not installed`);
     if (this.#isRunning) throw hung;
     this.#isRunning = true;
-    const done = new AbortController();
+    const done = new LinkedAbort(stop);
     const options = { env: { ...toolEnvironment, PATH: this.#path }, signal: done.signal, maxBytes: 2 ** 18 };
     const finished = boundedCommand(found.file, args, options).finally(() => {
       this.#isRunning = false;
     });
-    const end = (): void => done.abort();
-    stop.addEventListener('abort', end);
-    if (stop.aborted) end();
     const outcome = await Promise.race([finished, sleep(this.#clock, programTimeoutMs, done.signal)]);
-    stop.removeEventListener('abort', end);
-    end();
+    done.release();
+    done.abort();
     if (!outcome) throw hung;
     const { exitCode, output } = outcome;
     if (exitCode === undefined) throw new Error(`cannot run ${found.file}: ${excerpt(output)}`);
