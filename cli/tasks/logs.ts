@@ -12,13 +12,13 @@ import { latestRun } from '../../operations/jobs/cron-runs.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import { byName, isTaskKind, tasksSelector } from '../../operations/objects/task-name.ts';
 import { type LogQuery, logSources } from '../../operations/watch/task-logs.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
+import type { CommandFunction } from '../command.ts';
 import { clusterOfJob } from '../fleet/dispatched-job.ts';
 import { memberSession } from '../fleet/member-session.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { endedTasks } from './ended-tasks.ts';
-import { LinePrinter, showLog } from './log-view.ts';
+import { LinePrinter, type LogView, showLog } from './log-view.ts';
 
 export interface LogsOptions {
   follow?: boolean;
@@ -52,10 +52,7 @@ interface TaskSet {
 
 type LogScope = { task: string } | { workflow: string } | TaskSet;
 
-interface LogCall {
-  context: CommandContext;
-  session: Session;
-  query: LogQuery;
+interface LogCall extends Pick<LogView, 'context' | 'session' | 'query'> {
   options: LogsOptions;
 }
 

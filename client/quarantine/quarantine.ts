@@ -6,7 +6,7 @@
  *
  * Invariant: only the worker that failed skips an object. Other workers, such as the garbage collector, process it.
  */
-import { Lease, type Resource } from '../../api/kinds/resources.ts';
+import { Lease } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
@@ -48,10 +48,7 @@ export interface QuarantineOptions {
   clock?: Clock;
 }
 
-interface Culprit extends TracedWork {
-  worker: string;
-  resource: Resource<KubeObject>;
-  key: string;
+interface Culprit extends TracedWork, Omit<Work, 'object'> {
   version: string | undefined;
 }
 

@@ -3,13 +3,13 @@
  * package, or an archive of these.
  */
 import { existsSync } from 'node:fs';
-import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { firstErrors, isDiskFull, tarEnvironment } from '../../lib/archive/tar-failure.ts';
 import { ifMissing } from '../../lib/errors.ts';
+import { withTemporaryDirectory } from '../../lib/temporary-directory.ts';
 import type { Output } from '../output.ts';
 import { fullTemporaryDirectory } from './pack-release.ts';
 
@@ -33,8 +33,7 @@ export async function withRelease<T>(
   const found = await stat(path).catch(ifMissing(undefined));
   if (!found) throw new ApiError('BadRequest', `--to ${path}: there is no such file or directory`);
   if (found.isDirectory()) return body(await buildIn(resolve(path), output));
-  const scratch = await mkdtemp(join(tmpdir(), 'gantry-release-'));
-  try {
+  return withTemporaryDirectory('release', async (scratch) => {
     const { exitCode, stderr } = await execa('tar', ['-xf', path, '-C', scratch, '--no-same-owner'], {
       env: tarEnvironment,
       reject: false,
@@ -47,9 +46,7 @@ export async function withRelease<T>(
     if (!existsSync(join(directory, 'build.mjs')) && !existsSync(join(directory, 'node_modules')))
       await installDependencies(directory, path);
     return await body(await buildIn(directory, output));
-  } finally {
-    await rm(scratch, { recursive: true, force: true });
-  }
+  });
 }
 
 /** Returns the release in `directory`. A source checkout is rebuilt first if its sources have changed. */

@@ -5,8 +5,7 @@
  */
 
 import { createReadStream } from 'node:fs';
-import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { Endpoints, Node } from '../../api/kinds/resources.ts';
@@ -17,6 +16,7 @@ import { enginesIn, manifestOf } from '../../lib/engines.ts';
 import { messageOf, undefinedIfCode } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { counted } from '../../lib/plural.ts';
+import { withTemporaryDirectory } from '../../lib/temporary-directory.ts';
 import { isOlder } from '../../lib/versions.ts';
 import { type ReleaseOutcome, releasesIn, takeRelease } from '../../nodeagent/release-requests.ts';
 import type { DirectoryFlags } from '../install/machine-home.ts';
@@ -101,14 +101,11 @@ async function withArchive(
   { directory, version }: Release,
   use: (packed: PackedRelease) => Promise<void>,
 ): Promise<void> {
-  const scratch = await mkdtemp(join(tmpdir(), 'gantry-release-'));
-  try {
+  return withTemporaryDirectory('release', async (scratch) => {
     const archive = join(scratch, 'release.tar.gz');
     await packRelease(directory, archive);
     await use({ version, archive, size: (await stat(archive)).size });
-  } finally {
-    await rm(scratch, { recursive: true, force: true });
-  }
+  });
 }
 
 /** Prints the upgrade notes that apply to the cluster. The newer of the two builds has the notes of both. */

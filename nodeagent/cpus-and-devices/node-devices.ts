@@ -12,10 +12,9 @@ import type { NodeStatus } from '../../api/kinds/nodes/node.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
 import type { ResourceList } from '../../api/meta/quantity.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import type { PartOptions } from '../part-options.ts';
 import type { ContainerStartFailure } from '../runtime/runtime.ts';
 import type { ContainerRecord, Eviction, TaskRecord } from '../task/task-record.ts';
 import { devicePluginsPath, machinePath } from '../volumes/host-root.ts';
@@ -35,7 +34,7 @@ import { gpuEvictions, gpusOf, uuidOf } from './gpus/gpu-evictions.ts';
 import { gpuCondition, nvidiaDevices, unitsOf } from './gpus/gpu-inventory.ts';
 import { KnownResources } from './known-resources.ts';
 
-export interface NodeDevicesOptions {
+export interface NodeDevicesOptions extends PartOptions {
   rootDirectory: string;
   hostRoot: string;
   cdiDirectories: readonly string[];
@@ -50,8 +49,6 @@ export interface NodeDevicesOptions {
   bootId: string;
   records: () => readonly TaskRecord[];
   evict?: (uid: string, eviction: Eviction) => void;
-  clock: Clock;
-  logger: Logger;
 }
 
 export interface DeviceStatus {

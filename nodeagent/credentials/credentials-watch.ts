@@ -12,9 +12,9 @@ import { replaceFile } from '../../client/access/shared-file.ts';
 import { Informer } from '../../client/informer.ts';
 import { hasCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { AgentContext } from '../agent-context.ts';
+import type { ApiPartOptions } from '../part-options.ts';
 
-export interface CredentialsWatchOptions extends AgentContext {
+export interface CredentialsWatchOptions extends ApiPartOptions {
   /** The directory in which the agent caches the list of revoked certificates and the state of rotations. */
   directory: string;
 }

@@ -23,11 +23,11 @@ import { replaceIdentity } from '../../client/access/identity-files.ts';
 import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.ts';
 import { sleep } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { AgentContext } from '../agent-context.ts';
+import type { ApiPartOptions } from '../part-options.ts';
 import type { ApiAccess } from '../volumes/api-access.ts';
 import type { CredentialsWatch } from './credentials-watch.ts';
 
-export interface NodeFollower extends AgentContext {
+export interface NodeFollower extends ApiPartOptions {
   node: string;
   credentials: Pick<CredentialsWatch, 'current' | 'follow'>;
 }

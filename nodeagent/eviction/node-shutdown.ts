@@ -10,12 +10,11 @@
  * leaves tasks running.
  */
 import { effectivePriority, nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { poll } from '../../lib/poll.ts';
+import type { PartOptions } from '../part-options.ts';
 import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
 
-export interface ShutdownOptions {
+export interface ShutdownOptions extends PartOptions {
   /** The total time that the tasks get to terminate when the node shuts down. */
   graceSeconds: number;
   agent: {
@@ -26,8 +25,6 @@ export interface ShutdownOptions {
   };
   /** Called when the shutdown begins, so that the node is reported as not ready. */
   onBegin: () => void;
-  clock: Clock;
-  logger: Logger;
 }
 
 const eviction: Eviction = { reason: 'NodeShutdown', message: 'the node is shutting down' };

@@ -13,11 +13,10 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { ExecutorCall, TaskInfo, TaskStatus } from '../../client/mesos/messages.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { type Action, decideNode } from '../decide-node.ts';
+import type { PartOptions } from '../part-options.ts';
 import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
 import { decideDelegated, executorOf, type Step } from './decide-delegated.ts';
 import {
@@ -33,7 +32,7 @@ import { withTaskResources } from './executor-resources.ts';
 import { type ExecutorNode, RunningExecutor } from './running-executor.ts';
 import { launchUnconfirmed } from './terminal-statuses.ts';
 
-export interface ExecutorsOptions {
+export interface ExecutorsOptions extends PartOptions {
   node: ExecutorNode;
   rootDirectory: string;
   /**
@@ -42,8 +41,6 @@ export interface ExecutorsOptions {
    */
   records: () => readonly TaskRecord[];
   evict: (uid: string, eviction: Eviction) => void;
-  logger: Logger;
-  clock: Clock;
 }
 
 /** Callbacks that tell the node agent about changes to the tasks that run in Mesos executors. */

@@ -6,14 +6,13 @@
 import { statfs } from 'node:fs/promises';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { Happening } from '../../client/event-recorder.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import type { PartOptions } from '../part-options.ts';
 import { collectImages, type ImageGcOptions, type ImageGcResult } from './image-collection.ts';
 import { findImage, touchImage } from './image-store.ts';
 import type { LayerCache } from './layer-cache.ts';
 
-export interface CollectorOptions {
+export interface CollectorOptions extends PartOptions {
   directory: string;
   /** Returns the image references (names or digests) that tasks on this node need. */
   references: () => string[];
@@ -23,8 +22,6 @@ export interface CollectorOptions {
   minAgeMs: number;
   /** Records an event about the node. */
   onEvent: (event: Happening) => void;
-  clock: Clock;
-  logger: Logger;
 }
 
 const intervalMs = 60_000;

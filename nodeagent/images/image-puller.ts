@@ -61,13 +61,10 @@ interface Waiting {
   pullFailure?: PullFailure;
 }
 
-interface FailedPull {
+interface FailedPull extends Pick<Waiting, 'reason' | 'message' | 'pullFailure'> {
   state: 'failed';
   failures: number;
   failedMs: number;
-  reason: string;
-  message: string;
-  pullFailure?: PullFailure;
 }
 
 type Pull = { image: string } & (

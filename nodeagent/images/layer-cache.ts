@@ -13,14 +13,13 @@ import { constants, createReadStream } from 'node:fs';
 import { copyFile, link, mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { hasCode } from '../../lib/errors.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { repeat } from '../../lib/poll.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import { succeeds } from '../../lib/succeeds.ts';
 import { lockFile, type Unlock } from '../file-lock.ts';
+import type { PartOptions } from '../part-options.ts';
 import type { Descriptor } from './image-manifest.ts';
 import { type Download, downloadBlob, type OpenBlob } from './registry/download.ts';
 
@@ -29,10 +28,8 @@ const maxCacheBytes = 5 * 2 ** 30;
 /** An agent stops waiting for another one that shows no progress for this long. */
 const stalledMs = 120_000;
 
-export interface LayerCacheOptions {
+export interface LayerCacheOptions extends PartOptions {
   directory: string;
-  clock: Clock;
-  logger: Logger;
 }
 
 /** A blob in one repository, with the credentials of one pull. */

@@ -6,9 +6,8 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { type NodeFacts, runsContainers } from '../node/node-facts.ts';
+import type { PartOptions } from '../part-options.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { isMain } from '../task/task-order.ts';
 import { type ContainerRecord, containerSpec, liveCid, type TaskRecord } from '../task/task-record.ts';
@@ -18,11 +17,9 @@ import { type LogEntry, LogPrinter } from './log-lines.ts';
 import { followLog, openNewestLog } from './log-reader.ts';
 import { logSource } from './log-source.ts';
 
-export interface OutputFilesOptions {
+export interface OutputFilesOptions extends PartOptions {
   node: Pick<NodeFacts, 'volumeDirectory' | 'logDirectory' | 'cgroups' | 'isRootless'>;
   runtime: Pick<Runtime, 'logRotation'>;
-  clock: Clock;
-  logger: Logger;
 }
 
 const streams = ['stdout', 'stderr'] as const;

@@ -5,14 +5,13 @@
  */
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock } from '../../lib/clock.ts';
 import { ifMissing } from '../../lib/errors.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { readCachedState, writeState } from '../../lib/state-file.ts';
+import type { PartOptions } from '../part-options.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
-export interface RetainedLogsOptions {
+export interface RetainedLogsOptions extends PartOptions {
   logDirectory: string;
   /** How long to retain logs. If 0, logs are deleted with their task. */
   keepMs: number;
@@ -22,8 +21,6 @@ export interface RetainedLogsOptions {
    * enough to be shipped.
    */
   areCopied?: boolean;
-  clock: Clock;
-  logger: Logger;
 }
 
 const recordFile = 'task.json';

@@ -10,7 +10,7 @@ import { splitKey } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { AgentContext } from '../agent-context.ts';
+import type { ApiPartOptions } from '../part-options.ts';
 import { tryStartCommand } from '../start-command.ts';
 import { familySyntax } from './ip-family.ts';
 import { useArguments } from './service-table.ts';
@@ -29,7 +29,7 @@ export class Demand {
   #jobs: ReadonlyMap<string, readonly string[]> = new Map();
   #packets: ReadonlyMap<string, number> = new Map();
 
-  constructor({ client, clock, logger }: AgentContext) {
+  constructor({ client, clock, logger }: ApiPartOptions) {
     this.#client = client;
     this.#loop = new Loop({
       name: 'service-use',

@@ -14,11 +14,11 @@ import { ObjectCache, type ObjectReader } from '../../client/object-cache.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
 import { Loop } from '../../lib/loop.ts';
 import { readCachedState, writeState } from '../../lib/state-file.ts';
-import type { AgentContext } from '../agent-context.ts';
 import { type LocalDns, localDnsSlices } from '../dns/local-endpoints.ts';
 import type { ServiceNames } from '../dns/zone.ts';
+import type { ApiPartOptions } from '../part-options.ts';
 
-export interface ServiceDataOptions extends AgentContext {
+export interface ServiceDataOptions extends ApiPartOptions {
   /** The directory that holds the on-disk copy of the Services and EndpointSlices. */
   directory: string;
   /** Returns the node's DNS server, which is the endpoint of the `kube-dns` Service. */

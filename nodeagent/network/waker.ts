@@ -10,15 +10,14 @@
  */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import type { Clock } from '../../lib/clock.ts';
 import type { Family } from '../../lib/ip-address.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
+import type { PartOptions } from '../part-options.ts';
 import { connectTo, relay } from './held-connection.ts';
 import { familySyntax, ofFamily } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
 
-export interface WakerOptions {
+export interface WakerOptions extends PartOptions {
   /**
    * The node addresses on which to listen for connections to jobs that are scaled to zero. There is at most
    * one per IP family.
@@ -35,8 +34,6 @@ export interface WakerOptions {
    * connects to the target on the client's behalf. If this function is unset, all connections are allowed.
    */
   isAllowed?: (client: string, target: string) => boolean;
-  clock: Clock;
-  logger: Logger;
   random?: Random;
   /**
    * The maximum time that a client's connection may wait for a job to scale up from zero. Defaults to two

@@ -4,9 +4,7 @@
  */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Task } from '../../api/kinds/resources.ts';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
-import type { Logger } from '../../lib/logger.ts';
 import type { Cgroups, GroupLimits } from '../cgroup/cgroups.ts';
 import { CpuBoost } from '../cgroup/cpu-boost.ts';
 import { Evictor } from '../eviction/evictor.ts';
@@ -14,17 +12,18 @@ import { observe } from '../eviction/observations.ts';
 import type { AgentFlags } from '../flags.ts';
 import { terminationMessageDirectory } from '../hooks/termination.ts';
 import { removeLogs } from '../logs/pod-logs.ts';
-import { OvercommitManager } from '../overcommit/overcommit-manager.ts';
+import { OvercommitManager, type OvercommitOptions } from '../overcommit/overcommit-manager.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { availableMemoryBytes, maxProcesses } from '../stats/machine-usage.ts';
 import { ProcessUsage } from '../stats/process-usage.ts';
 import { type TaskDirectories, UsageSampler, type UsageSamplerOptions } from '../stats/usage-sampler.ts';
-import type { Eviction, TaskRecord } from '../task/task-record.ts';
+import type { TaskRecord } from '../task/task-record.ts';
 import { diskLimitOf } from '../volumes/plugins/volume-plugins.ts';
 import { taskDirectory, taskVolumeDirectory, volumeDirectoryIn } from '../volumes/task-directory.ts';
 import { allocatable, tasksLimits } from './allocatable.ts';
 
-export interface NodeResourcesOptions {
+export interface NodeResourcesOptions
+  extends Pick<OvercommitOptions, 'records' | 'bound' | 'evict' | 'logger'> {
   flags: Pick<
     AgentFlags,
     | 'cgroupParent'
@@ -44,14 +43,10 @@ export interface NodeResourcesOptions {
   cgroups: Cgroups | undefined;
   runtime: Pick<Runtime, 'filesOf'>;
   capacity: ResourceList;
-  records: () => readonly TaskRecord[];
-  bound?: () => readonly Task[];
-  evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
   /** Frees disk space by removing images that no task uses. */
   freeImageSpace: () => Promise<unknown>;
   /** Called when the node's conditions, or the resources that it offers for overcommit, change. */
   onChange: () => void;
-  logger: Logger;
 }
 
 type MeasuredOptions = Omit<NodeResourcesOptions, 'cgroups'> & Pick<UsageSamplerOptions, 'cgroups'>;

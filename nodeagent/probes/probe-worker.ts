@@ -5,9 +5,8 @@
 
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import type { PartOptions } from '../part-options.ts';
 import {
   activeProbes,
   countOutcome,
@@ -24,7 +23,7 @@ import type { Outcome } from './handler.ts';
 /** The result of one probe. It is `unknown` if the probe could not be run. */
 export type ProbeResult = 'successful' | 'failed' | 'unknown';
 
-export interface ProbeWorkerOptions {
+export interface ProbeWorkerOptions extends PartOptions {
   container: Container;
   /**
    * The container's initial probe results. After an agent restart, they come from the agent's saved state of
@@ -42,8 +41,6 @@ export interface ProbeWorkerOptions {
   onFailure: (kind: ProbeKind, message: string) => void;
   /** Called when a probe passes with a warning or could not be run. */
   onWarning: (kind: ProbeKind, message: string) => void;
-  clock: Clock;
-  logger: Logger;
 }
 
 /**

@@ -3,8 +3,7 @@
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { starvedProbe } from '../../api/meta/message-formats.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
+import type { PartOptions } from '../part-options.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { stopOf } from '../task/task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from '../task/task-record.ts';
@@ -18,7 +17,7 @@ import {
 } from './handler.ts';
 import { type ProbeResult, ProbeWorker } from './probe-worker.ts';
 
-export interface TaskProbesOptions {
+export interface TaskProbesOptions extends PartOptions {
   runtime: Pick<Runtime, 'run'>;
   /** Returns the address and network namespace in which the task listens. */
   place: () => TaskAddress;
@@ -30,8 +29,6 @@ export interface TaskProbesOptions {
   onChange: () => void;
   onFailure: (container: ContainerRecord, kind: ProbeKind, message: string) => void;
   onWarning: (container: ContainerRecord, kind: ProbeKind, message: string) => void;
-  clock: Clock;
-  logger: Logger;
 }
 
 /** How often one probe of a container has had one result. */

@@ -190,7 +190,7 @@ export class UnconfinedRuntime implements Runtime {
     const exit = this.#exits.read(cid);
     if (exit) return { status: 'exited', ...exit, oomKilled: false };
     if (identity) return isAlive ? { status: 'running', pid: identity.pid } : absent;
-    const isCreated = await succeeds(access(join(this.#directory(cid)), 'spec.json'));
+    const isCreated = await canAccess(join(this.#directory(cid), 'spec.json'));
     return isCreated ? { status: 'created' } : absent;
   }
 
@@ -244,7 +244,7 @@ export class UnconfinedRuntime implements Runtime {
     for (const candidate of candidates) {
       if (mounts?.some(({ destination }) => candidate.startsWith(`${destination}/`))) return undefined;
       const found = root.from === 'image' ? await followLinks(root.rootfs, candidate) : candidate;
-      if (found !== undefined && (await succeeds(access(found)))) return undefined;
+      if (found !== undefined && (await canAccess(found))) return undefined;
     }
     return `exec: ${JSON.stringify(command)}: executable file not found in $PATH`;
   }
@@ -293,4 +293,8 @@ function variables(env: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     env.map((entry) => [entry.split('=', 1)[0], entry.slice(entry.indexOf('=') + 1)]),
   );
+}
+
+function canAccess(path: string): Promise<boolean> {
+  return succeeds(access(path));
 }

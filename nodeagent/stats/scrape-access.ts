@@ -11,7 +11,7 @@ import type { IncomingMessage } from 'node:http';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { RecentMap } from '../../lib/recent-map.ts';
 import { TokenBuckets } from '../../lib/token-buckets.ts';
-import type { AgentContext } from '../agent-context.ts';
+import type { ApiPartOptions } from '../part-options.ts';
 
 type Subresource = 'metrics' | 'stats';
 
@@ -29,7 +29,7 @@ const refusedForMs = 30_000;
 const maxDecisions = 256;
 const reviewTimeoutMs = 5000;
 
-export interface ScrapeAccessOptions extends AgentContext {
+export interface ScrapeAccessOptions extends ApiPartOptions {
   node: string;
 }
 

@@ -7,23 +7,14 @@ import uPlot from 'uplot';
 import { useSubject } from '../data/observed.ts';
 import { shownTheme } from '../state/preferences.ts';
 import { timeText } from '../ui/time-text.ts';
-import type { Line, Mark } from './measured-lines.ts';
+import type { ChartData, Mark } from './measured-lines.ts';
 import { markerWidth, plotOptions } from './plot-options.ts';
 import { afterKey } from './range.ts';
 import { addTouchGestures, type Shown } from './touch.ts';
 
-export interface ChartProps extends Shown {
-  title: string;
+export interface ChartProps extends ChartData, Shown {
   times: readonly number[];
-  lines: readonly Line[];
-  /**
-   * A shaded band around the chart's first line, showing the minimum and maximum within each sampling
-   * interval. Set only if the interval is longer than a minute.
-   */
-  band?: { least: readonly (number | null)[]; most: readonly (number | null)[] };
   marks: readonly Mark[];
-  /** Formats a value with its unit. */
-  format: (value: number) => string;
 }
 
 const height = 170;

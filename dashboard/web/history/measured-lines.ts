@@ -22,7 +22,9 @@ export interface Mark {
 export interface ChartData {
   title: string;
   lines: Line[];
+  /** The minimum and maximum of the first line in each sampling interval, if that is longer than a minute. */
   band?: { least: (number | null)[]; most: (number | null)[] };
+  /** Formats a value with its unit. */
   format: (value: number) => string;
 }
 

@@ -5,14 +5,13 @@
  */
 import type { Socket } from 'node:net';
 import { isRelativePath, qualifiedNameError } from '../../../api/meta/names.ts';
-import type { Clock } from '../../../lib/clock.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import type { PartOptions } from '../../part-options.ts';
 import type { PluginDevice, PluginOptions, RegisterRequest } from './plugin-api.ts';
 import type { PluginClient, registrationServer } from './plugin-grpc.ts';
 import { RegistrationSocket } from './registration-socket.ts';
 
-export interface PluginRegistryOptions {
+export interface PluginRegistryOptions extends PartOptions {
   /** The directory of kubelet.sock and of the plugins' sockets. */
   directory: string;
   /** The resources that had a plugin before the agent restarted. */
@@ -20,8 +19,6 @@ export interface PluginRegistryOptions {
   /** The CDI kinds in `--shared-gpus`, which a plugin must not offer a second time. */
   sharedKinds: readonly string[];
   onChange: () => void;
-  clock: Clock;
-  logger: Logger;
 }
 
 export interface Plugin {

@@ -7,17 +7,17 @@
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nvidiaGpu } from '../../../api/kinds/nodes/gpus.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import { sleep } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { writeState } from '../../../lib/state-file.ts';
+import type { PartOptions } from '../../part-options.ts';
 import { type Device, parseDevices } from '../cdi-spec.ts';
 import { type GpuInventory, labelsOf, unitsOf } from './gpu-inventory.ts';
 import { type Gpu, lostProblem, NvidiaSmi } from './nvidia-smi.ts';
 import { excerpt, VendorProgram } from './vendor-program.ts';
 
-export interface GpuDiscoveryOptions {
+export interface GpuDiscoveryOptions extends PartOptions {
   rootDirectory: string;
   bootId: string;
   /** The directories in which to look for the vendor's programs, as in the variable PATH. */
@@ -26,8 +26,6 @@ export interface GpuDiscoveryOptions {
   pciDirectory?: string;
   /** Why containers on this node could not use a generated spec. If set, the agent generates none. */
   specObstacle?: string;
-  clock: Clock;
-  logger: Logger;
 }
 
 interface SavedInventory extends Omit<GpuInventory, 'generated' | 'isPending'> {

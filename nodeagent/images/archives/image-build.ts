@@ -1,9 +1,9 @@
 /** Builds a single-layer image from a directory and writes it as an OCI archive. */
 
-import { copyFile, mkdtemp, rename, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { copyFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { policyFlags } from '../../../lib/engines.ts';
+import { withTemporaryDirectory } from '../../../lib/temporary-directory.ts';
 import { runCommand } from '../../command.ts';
 import { architecture } from '../../node/machine.ts';
 
@@ -17,8 +17,7 @@ export interface BuildOptions {
 }
 
 export async function buildImage(root: string, { archive, name, config }: BuildOptions): Promise<void> {
-  const scratch = await mkdtemp(join(tmpdir(), 'gantry-image-'));
-  try {
+  return withTemporaryDirectory('image', async (scratch) => {
     const layout = join(scratch, 'layout');
     const image = ['--image', `${layout}:image`];
     await runCommand('umoci', ['init', '--layout', layout]);
@@ -39,7 +38,5 @@ export async function buildImage(root: string, { archive, name, config }: BuildO
     await rename(join(scratch, 'image.tar'), archive).catch(() =>
       copyFile(join(scratch, 'image.tar'), archive),
     );
-  } finally {
-    await rm(scratch, { recursive: true, force: true });
-  }
+  });
 }

@@ -6,10 +6,9 @@
 import { readdir } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import type { Clock } from '../../../lib/clock.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { readCachedState, writeState } from '../../../lib/state-file.ts';
+import type { PartOptions } from '../../part-options.ts';
 import type { TaskRecord } from '../../task/task-record.ts';
 import { type LogPaths, logPaths } from '../log-files.ts';
 import type { LogFormat } from '../log-lines.ts';
@@ -47,14 +46,12 @@ export function intoArchive(archive: LogArchive): LogDestination {
   };
 }
 
-export interface LogCopierOptions {
+export interface LogCopierOptions extends PartOptions {
   destination: LogDestination;
   logDirectory: string;
   format: LogFormat;
   records: () => TaskRecord[];
   keptLogs: Pick<RetainedLogs, 'find'>;
-  clock: Clock;
-  logger: Logger;
 }
 
 /**

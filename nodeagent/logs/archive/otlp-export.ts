@@ -6,17 +6,16 @@ import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
 import { sendOutbound } from '../../../lib/outbound/request.ts';
 import { readAll } from '../../../lib/read-all.ts';
+import type { PartOptions } from '../../part-options.ts';
 import { type LogEntry, type LogFormat, LogLines } from '../log-lines.ts';
 import type { LogChunk } from './log-chunks.ts';
 import type { CopiedLog, LogDestination } from './log-copier.ts';
 
-export interface OtlpOptions {
+export interface OtlpOptions extends PartOptions {
   url: URL;
   /**
    * A file with one `Name: value` HTTP header per line. It is read on every request so that tokens can be
@@ -25,8 +24,6 @@ export interface OtlpOptions {
   headersFile: string | undefined;
   node: string;
   cell: string;
-  clock: Clock;
-  logger: Logger;
 }
 
 const timeoutMs = 30_000;

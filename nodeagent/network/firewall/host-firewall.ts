@@ -7,11 +7,10 @@
 import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { NewCondition } from '../../../api/meta/conditions.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Family } from '../../../lib/ip-address.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import type { PartOptions } from '../../part-options.ts';
 import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { syntaxByFamily } from '../ip-family.ts';
 import { taskBridge } from '../service-table.ts';
@@ -25,13 +24,11 @@ import {
   parseChains,
 } from './nft-chains.ts';
 
-export interface HostFirewallOptions {
+export interface HostFirewallOptions extends PartOptions {
   families: readonly Family[];
   ports: () => OpenPorts;
   /** Called when one of Gantry's nftables tables has disappeared, as it does with `nft flush ruleset`. */
   onFlush?: () => void;
-  logger: Logger;
-  clock: Clock;
 }
 
 /** How often the agent restores its rules. A reload of the firewall blocks traffic for at most this long. */

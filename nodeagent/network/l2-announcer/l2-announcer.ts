@@ -16,21 +16,18 @@ import {
   announcerTimeoutSeconds,
   announcingNodeAnnotation,
 } from '../../../api/kinds/services/load-balancer.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import type { PartOptions } from '../../part-options.ts';
 import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { familySyntax } from '../ip-family.ts';
 import { announce, isAnsweredElsewhere } from './announce.ts';
 import { deviceOf, linkNetworks, machineAddressesOf, networksText, readLinks } from './links.ts';
 
-export interface L2AnnouncerOptions {
+export interface L2AnnouncerOptions extends PartOptions {
   data: { readonly isKnown: boolean; services(): Service[]; onChange(listener: () => void): void };
   /** The name of this node. */
   node: string;
-  logger: Logger;
-  clock: Clock;
 }
 
 const renewMs = (announcerTimeoutSeconds * 1000) / 4;

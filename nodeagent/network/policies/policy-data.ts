@@ -13,10 +13,10 @@ import { Informer } from '../../../client/informer.ts';
 import { ObjectCache, type ObjectReader } from '../../../client/object-cache.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
 import { readCachedState } from '../../../lib/state-file.ts';
-import type { AgentContext } from '../../agent-context.ts';
+import type { ApiPartOptions } from '../../part-options.ts';
 import type { ServiceData } from '../service-data.ts';
 
-export interface PolicyDataOptions extends AgentContext {
+export interface PolicyDataOptions extends ApiPartOptions {
   services: Pick<ServiceData, 'isKnown' | 'slicesOfPeers' | 'onChange'>;
   /** The directory that holds the on-disk copy of the policies. */
   directory: string;

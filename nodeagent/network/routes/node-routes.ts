@@ -6,11 +6,11 @@
 
 import { readFile } from 'node:fs/promises';
 import type { NodeRange } from '../../../api/kinds/nodes/node-ranges.ts';
-import { type Clock, waitAtMost } from '../../../lib/clock.ts';
+import { waitAtMost } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { addressText, type Family, parseRange } from '../../../lib/ip-address.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import type { PartOptions } from '../../part-options.ts';
 import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { allowForwarding } from '../forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
@@ -29,13 +29,11 @@ import {
 import { interNodeTable, interNodeTableName, tunnelPort } from './inter-node-table.ts';
 import type { RangeData } from './range-data.ts';
 
-export interface NodeRoutesOptions {
+export interface NodeRoutesOptions extends PartOptions {
   ranges: Pick<RangeData, 'own' | 'others' | 'isLive' | 'onChange' | 'copy'>;
   /** The node's IP address. Its IP family decides whether IPv4 or IPv6 routes are managed. */
   address: string;
   mode: RouteMode;
-  logger: Logger;
-  clock: Clock;
 }
 
 /** How often the kernel's routes are rechecked. Changes to node CIDRs are applied immediately. */

@@ -16,9 +16,9 @@ import { replaceFile } from '../../../client/access/shared-file.ts';
 import { Informer } from '../../../client/informer.ts';
 import { overlap, parseRange } from '../../../lib/ip-address.ts';
 import { readCachedState } from '../../../lib/state-file.ts';
-import type { AgentContext } from '../../agent-context.ts';
+import type { ApiPartOptions } from '../../part-options.ts';
 
-export interface RangeDataOptions extends AgentContext {
+export interface RangeDataOptions extends ApiPartOptions {
   /** The node's name. */
   node: string;
   /**

@@ -28,7 +28,7 @@ import type { Attachment, Command } from '../command.ts';
 import { defaultSecurity } from '../oci/config-json.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from '../oci/host-facts.ts';
 import { isAtOrBelow } from '../oci/node-files.ts';
-import type { PrivateFileScan } from '../oci/private-file-scan.ts';
+import type { OciRuntimeOptions } from '../oci/oci-runtime.ts';
 import { chosenSeccomp } from '../oci/seccomp-choice.ts';
 import { signalProcess } from '../process-id.ts';
 import {
@@ -50,9 +50,8 @@ import { engineIdOf, pidIn, writtenFiles } from './engine-processes.ts';
 import { endSession, findExecProcess, topLevelProcesses, withProcessKill } from './exec-processes.ts';
 import { TaskSandboxes } from './task-sandboxes.ts';
 
-export interface CriRuntimeOptions {
-  rootDirectory: string;
-  runDirectory: string;
+export interface CriRuntimeOptions
+  extends Pick<OciRuntimeOptions, 'rootDirectory' | 'runDirectory' | 'privateFiles'> {
   imageDirectory: string;
   cgroups: Cgroups;
   logger: Logger;
@@ -62,12 +61,6 @@ export interface CriRuntimeOptions {
    */
   endpoint?: string;
   clock?: Clock;
-  /**
-   * The background scanner that searches all of /usr for files that ordinary users cannot read. Containers
-   * without an image see the host's /usr, so the runtime hides those files from them. Without a scanner, only
-   * the usual locations of keys and configuration are searched. The runtime stops the scanner when it closes.
-   */
-  privateFiles?: PrivateFileScan;
 }
 
 /**

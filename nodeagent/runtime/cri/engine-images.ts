@@ -6,29 +6,26 @@
  * from the store, it is removed from the engine too.
  */
 import { createHash } from 'node:crypto';
-import { copyFile, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { copyFile, mkdir, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { Clock } from '../../../lib/clock.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { poll } from '../../../lib/poll.ts';
+import { withTemporaryDirectory } from '../../../lib/temporary-directory.ts';
 import { runCommand } from '../../command.ts';
 import { buildImage } from '../../images/archives/image-build.ts';
 import { withArchive } from '../../images/archives/image-export.ts';
 import { imageAt } from '../../images/image-store.ts';
+import type { PartOptions } from '../../part-options.ts';
 import { copySharedLibraries } from '../../shared-libraries.ts';
 import { makeSkeleton } from '../oci/root-filesystem.ts';
 import { pauseCommand } from '../shared-processes.ts';
 import { skeletonImage } from './containerd.ts';
 import type { Engine } from './engine.ts';
 
-export interface EngineImagesOptions {
+export interface EngineImagesOptions extends PartOptions {
   engine: Engine;
   imageDirectory: string;
-  clock: Clock;
-  logger: Logger;
 }
 
 const pruneMs = 60_000;
@@ -76,8 +73,7 @@ export class EngineImages {
    */
   async ensureSkeleton(): Promise<string> {
     await this.#once(skeletonImage, async () => {
-      const scratch = await mkdtemp(join(tmpdir(), 'gantry-skeleton-'));
-      try {
+      return withTemporaryDirectory('skeleton', async (scratch) => {
         const [root, archive] = [join(scratch, 'rootfs'), join(scratch, 'archive')];
         makeSkeleton(root);
         // Pod sandboxes run their pause process from this image, which needs busybox. The image is also the
@@ -93,9 +89,7 @@ export class EngineImages {
         const config = pauseCommand('/usr').flatMap((word) => ['--config.cmd', word]);
         await buildImage(root, { archive, name: skeletonImage.split(':')[1] ?? '', config });
         await this.#import(archive, skeletonImage);
-      } finally {
-        await rm(scratch, { recursive: true, force: true });
-      }
+      });
     });
     return skeletonImage;
   }

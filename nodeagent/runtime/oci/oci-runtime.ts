@@ -69,7 +69,6 @@ export interface OciRuntimeOptions {
   /** False on a rootless node without a delegated cgroup, whose containers have no limits. Defaults to true. */
   hasCgroups?: boolean;
   runc?: string;
-  conmon?: string;
   /**
    * The background scanner that searches all of /usr for files that ordinary users cannot read. Containers
    * without an image see the host's /usr, so the runtime hides those files from them. Without a scanner, only
@@ -84,7 +83,7 @@ const seqPacket = 5;
 export class OciRuntime implements Runtime {
   readonly name = 'oci';
   readonly logRotation = 'reopen';
-  readonly #options: OciRuntimeOptions & { runc: string; conmon: string; seccompDirectory: string };
+  readonly #options: OciRuntimeOptions & { runc: string; seccompDirectory: string };
   readonly #runc: DefaultRunc;
   readonly #exits: ExitFiles;
   readonly #holders: ProcessHolders;
@@ -93,7 +92,7 @@ export class OciRuntime implements Runtime {
 
   constructor(options: OciRuntimeOptions) {
     const seccompDirectory = join(options.rootDirectory, 'seccomp');
-    this.#options = { runc: 'runc', conmon: 'conmon', seccompDirectory, ...options };
+    this.#options = { runc: 'runc', seccompDirectory, ...options };
     this.#runc = new DefaultRunc(this.#options.runc, join(options.runDirectory, 'runc'));
     this.#exits = new ExitFiles(join(options.runDirectory, 'exits'), { logger: options.logger });
     this.#holders = new ProcessHolders({ runtime: this, rootDirectory: options.rootDirectory });
@@ -131,7 +130,7 @@ export class OciRuntime implements Runtime {
     const needsProfile = spec.security?.nestsContainers && spec.userRange;
     const refusal = await createUnderConmon({
       launcher: needsProfile ? await new BuilderProfile(this.#options.runDirectory).load() : [],
-      conmon: this.#options.conmon,
+      conmon: 'conmon',
       ...(await program.createCommand(container)),
       cid: spec.cid,
       bundle,

@@ -7,7 +7,7 @@ import { storageBytes, usedBytesAnnotation } from '../../../api/kinds/storage/vo
 import type { EventRecorder } from '../../../client/event-recorder.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { Loop } from '../../../lib/loop.ts';
-import type { AgentContext } from '../../agent-context.ts';
+import type { ApiPartOptions } from '../../part-options.ts';
 import type { ClaimStats } from '../../stats/claim-usage.ts';
 import type { VolumeUse } from '../mounter.ts';
 import { isWorthReporting } from '../size-reports.ts';
@@ -19,7 +19,7 @@ import type { KubeletPaths } from './kubelet-paths.ts';
 import { expandIfNeeded } from './node-expansion.ts';
 import { isReadOnly, sourceOf, stagedAt, targetPathOf } from './publish-request.ts';
 
-export interface ClaimUpkeepOptions extends AgentContext {
+export interface ClaimUpkeepOptions extends ApiPartOptions {
   mounter: Pick<CsiMounter, 'persistentUses' | 'reportInUse'>;
   mounts: () => Pick<VolumeMounts, 'whileInUse'>;
   drivers: Pick<DriverRegistry, 'plugin'>;

@@ -15,13 +15,13 @@ import type { EventRecorder } from '../../../client/event-recorder.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import { backoffMs, Loop } from '../../../lib/loop.ts';
-import type { AgentContext } from '../../agent-context.ts';
+import type { ApiPartOptions } from '../../part-options.ts';
 import { watchDirectory } from '../../watch-directory.ts';
 import { machinePath, pluginRegistryPath } from '../host-root.ts';
 import { type Plugin, type PluginInfo, pluginAt } from './csi-api.ts';
 import { type NodeDriver, publishDrivers } from './csi-node.ts';
 
-export interface DriverRegistryOptions extends AgentContext {
+export interface DriverRegistryOptions extends ApiPartOptions {
   node: string;
   hostRoot: string;
   events: Pick<EventRecorder, 'record'>;
