@@ -8,6 +8,7 @@
  * object.
  */
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
+import { deleteFromGroup, getOrCreate } from '../lib/maps.ts';
 import type { ObjectKey } from './client.ts';
 
 /** Returns the values to index an object under. An empty list omits the object from the index. */
@@ -135,16 +136,9 @@ export class ObjectCache<T extends KubeObject> implements ObjectReader<T> {
 }
 
 function insert<T>(index: Index<T>, key: string, values: readonly string[]): void {
-  for (const value of values) {
-    const keys = index.keys.get(value);
-    if (keys) keys.add(key);
-    else index.keys.set(value, new Set([key]));
-  }
+  for (const value of values) getOrCreate(index.keys, value, () => new Set()).add(key);
 }
 
 function withdraw<T>(index: Index<T>, key: string, values: readonly string[]): void {
-  for (const value of values) {
-    const keys = index.keys.get(value);
-    if (keys?.delete(key) && keys.size === 0) index.keys.delete(value);
-  }
+  for (const value of values) deleteFromGroup(index.keys, value, key);
 }

@@ -19,6 +19,7 @@ import { type Clock, systemClock, waitAtMost } from '../lib/clock.ts';
 import type { FairTurns } from '../lib/fair-turns.ts';
 import { aborted } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
+import { getOrCreate } from '../lib/maps.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
 import type { Client } from './client.ts';
@@ -91,13 +92,9 @@ export class ControllerRuntime {
    */
   informer<T extends KubeObject>(resource: Resource<T>): Informer<T> {
     const key = `${resource.apiVersion}/${resource.plural}`;
-    const known = this.#informers.get(key);
     // The cast is safe, because each resource has its own key in the map. An informer found under this key is
     // therefore an informer for type T.
-    if (known) return known as unknown as Informer<T>;
-    const informer = this.#newInformer(resource);
-    this.#informers.set(key, informer);
-    return informer as unknown as Informer<T>;
+    return getOrCreate(this.#informers, key, () => this.#newInformer(resource)) as unknown as Informer<T>;
   }
 
   #newInformer(resource: Resource<KubeObject>): Informer<KubeObject> {

@@ -3,6 +3,7 @@
  * prefixed with the task name.
  */
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { type Colour, coloured, type Output, printableLog, styled } from '../../lib/terminal/output.ts';
 import {
   failedByDeletion,
@@ -87,11 +88,7 @@ export class LinePrinter {
   }
 
   #prefixOf(name: string): string {
-    const known = this.#prefixes.get(name);
-    if (known !== undefined) return known;
     const colour = prefixColours[this.#prefixes.size % prefixColours.length] ?? 'cyan';
-    const prefix = coloured(`[${name}]`, colour, this.#io);
-    this.#prefixes.set(name, prefix);
-    return prefix;
+    return getOrCreate(this.#prefixes, name, () => coloured(`[${name}]`, colour, this.#io));
   }
 }

@@ -7,6 +7,7 @@ import { createSecureContext } from 'node:tls';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { readPolledFile } from '../../lib/polled-file.ts';
 import { decodeLeniently } from '../../lib/text-encoding.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
@@ -35,9 +36,7 @@ const known = new WeakMap<Identity, Credentials>();
  * Returns the credentials shared by all connections that use `config`, so that the user logs in only once.
  */
 export function credentialsOf(config: Identity, clock: Clock): Credentials {
-  const credentials = known.get(config) ?? new Credentials(config, clock);
-  known.set(config, credentials);
-  return credentials;
+  return getOrCreate(known, config, () => new Credentials(config, clock));
 }
 
 export class Credentials {

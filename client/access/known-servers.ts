@@ -6,6 +6,7 @@
 
 import { defaultLeaseSeconds } from '../../api/kinds/nodes/lease-duration.ts';
 import { isHttpsUrl } from '../../lib/https-url.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 
 const known = new WeakMap<ClusterConfig, KnownServers>();
@@ -15,9 +16,7 @@ const known = new WeakMap<ClusterConfig, KnownServers>();
  * connection fails over to another server, the others need not detect the failure themselves.
  */
 export function knownServers(config: ClusterConfig): KnownServers {
-  const servers = known.get(config) ?? new KnownServers(config);
-  known.set(config, servers);
-  return servers;
+  return getOrCreate(known, config, () => new KnownServers(config));
 }
 
 export class KnownServers {

@@ -13,6 +13,7 @@
  * - It is not a Gantry component that opens connections on behalf of cluster users.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
+import { getOrCreate } from '../../lib/maps.ts';
 import { type ConnectionEndpoints, holds, type PeerSocket, peerSocket } from './socket-owner.ts';
 
 /**
@@ -37,9 +38,7 @@ export class LocalCallers {
    * Gantry forwards for cluster users, are rejected. The result is cached per connection.
    */
   refusalOf(connection: ConnectionEndpoints): Promise<string | undefined> {
-    const decision = this.#decided.get(connection) ?? this.#decide(connection);
-    this.#decided.set(connection, decision);
-    return decision;
+    return getOrCreate(this.#decided, connection, () => this.#decide(connection));
   }
 
   async #decide(connection: ConnectionEndpoints): Promise<string | undefined> {

@@ -10,6 +10,8 @@ import {
   type ResourceList,
   resourceAmounts,
 } from '../../api/meta/quantity.ts';
+import { mapValues } from '../../lib/maps.ts';
+import { sumBy } from '../../lib/sum.ts';
 
 type Resources = Container['resources'];
 
@@ -48,13 +50,7 @@ function sumOf({ requests, limits }: Resources, added: readonly Resources[]): Re
  * its tasks have memory limits.
  */
 function total(own: ResourceList, added: readonly ResourceAmounts[]): ResourceList {
-  return Object.fromEntries(
-    Object.entries(resourceAmounts(own)).map(([name, amount]) => [
-      name,
-      formatAmount(
-        name,
-        added.reduce((sum, each) => sum + (each[name] ?? 0), amount),
-      ),
-    ]),
+  return mapValues(resourceAmounts(own), (amount, name) =>
+    formatAmount(name, amount + sumBy(added, (each) => each[name])),
   );
 }

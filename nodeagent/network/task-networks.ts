@@ -21,6 +21,7 @@ import { allDone } from '../../lib/all-done.ts';
 import { ifMissing } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Family } from '../../lib/ip-address.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { readState, writeState } from '../../lib/state-file.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
@@ -166,11 +167,8 @@ export class TaskNetworks {
 
   /** Returns the task's network, creating it if needed. */
   async ensure(uid: string, request: NetworkRequest): Promise<TaskNetwork> {
-    const before = this.#inProgress.get(uid);
-    if (before) return before;
-    const making = this.#ensure(uid, request).finally(() => this.#inProgress.delete(uid));
-    this.#inProgress.set(uid, making);
-    return making;
+    const make = () => this.#ensure(uid, request).finally(() => this.#inProgress.delete(uid));
+    return getOrCreate(this.#inProgress, uid, make);
   }
 
   async #ensure(

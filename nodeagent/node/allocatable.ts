@@ -4,6 +4,7 @@
  * and disk. Pure functions.
  */
 import { formatAmount, type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
+import { mapValues } from '../../lib/maps.ts';
 import type { GroupLimits } from '../cgroup/cgroups.ts';
 import { amountOf, type Signal, type Threshold } from '../eviction/thresholds.ts';
 import { cpuShares } from '../task/limits.ts';
@@ -35,15 +36,13 @@ export function allocatable(
   );
   const amounts = resourceAmounts(capacity);
   const [system, agent] = [resourceAmounts(reserves.system), resourceAmounts(reserves.agent)];
-  return Object.fromEntries(
-    Object.entries(amounts).map(([name, amount]) => {
-      const signal = signals[name];
-      const less = signal && hard.get(signal);
-      const threshold = less ? amountOf(less, amount) : 0;
-      const left = Math.floor(amount - (system[name] ?? 0) - (agent[name] ?? 0) - threshold);
-      return [name, left === amount ? capacity[name]! : formatAmount(name, Math.max(0, left))];
-    }),
-  );
+  return mapValues(amounts, (amount, name) => {
+    const signal = signals[name];
+    const less = signal && hard.get(signal);
+    const threshold = less ? amountOf(less, amount) : 0;
+    const left = Math.floor(amount - (system[name] ?? 0) - (agent[name] ?? 0) - threshold);
+    return left === amount ? capacity[name]! : formatAmount(name, Math.max(0, left));
+  });
 }
 
 /**

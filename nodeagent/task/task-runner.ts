@@ -15,6 +15,7 @@ import { messageOf } from '../../lib/errors.ts';
 import type { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { containerCgroup, removeTaskCgroup, taskCgroup } from '../hooks/cgroup.ts';
 import { imageOwner } from '../hooks/image.ts';
 import { volumeImageOwner } from '../hooks/prepare-volumes.ts';
@@ -301,9 +302,7 @@ export class TaskRunner {
    */
   #isMissingForLong(cid: string): boolean {
     const nowMs = this.#clock.monotonicMs();
-    const sinceMs = this.#missingSinceMs.get(cid) ?? nowMs;
-    this.#missingSinceMs.set(cid, sinceMs);
-    return nowMs - sinceMs >= missingMs;
+    return nowMs - getOrCreate(this.#missingSinceMs, cid, () => nowMs) >= missingMs;
   }
 
   #act(step: Step): Promise<void> {

@@ -1,5 +1,6 @@
 /** Prepares objects for the browser. Every object that the dashboard sends passes through `shownObject`. */
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
+import { mapValues } from '../../../lib/maps.ts';
 import { lineDiff } from '../../../lib/terminal/line-diff.ts';
 import { lastAppliedAnnotation } from '../../../operations/apply/three-way-merge.ts';
 import { toYaml } from '../../../operations/apply/yaml-text.ts';
@@ -49,8 +50,4 @@ export function objectDiff(before: AnyObject | undefined, after: AnyObject): str
   const old = before ? toYaml(editablePart(shownObject(before))) : '';
   const next = toYaml(editablePart(shownObject(after, before)));
   return old === next ? [] : lineDiff(old, next);
-}
-
-function mapValues(texts: Texts, change: (text: string, key: string) => string): Texts {
-  return Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, change(text, key)]));
 }

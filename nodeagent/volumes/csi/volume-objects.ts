@@ -7,6 +7,7 @@ import {
 } from '../../../api/kinds/storage/csi-volumes.ts';
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
+import { mapValues } from '../../../lib/maps.ts';
 
 export async function readSecrets(
   client: Client,
@@ -14,9 +15,7 @@ export async function readSecrets(
 ): Promise<Record<string, string>> {
   if (!reference) return {};
   const { data = {} } = await client.get(Secret, reference);
-  return Object.fromEntries(
-    Object.entries(data).map(([key, value]) => [key, Buffer.from(value, 'base64').toString()]),
-  );
+  return mapValues(data, (value) => Buffer.from(value, 'base64').toString());
 }
 
 export type AttachmentState =

@@ -12,6 +12,7 @@ import { type Setting, settingsOf } from '../../../api/kinds/tasks/task-settings
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { groupBy } from '../../../lib/group-by.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
+import { mapValues } from '../../../lib/maps.ts';
 import type { ObjectId } from '../diagnosis.ts';
 import { isLookupError, isNetworkError } from '../log-errors.ts';
 import { maxCandidates, type ObjectGraph } from '../object-graph.ts';
@@ -32,9 +33,7 @@ export const jobOf = (from: Task | Job, graph: ObjectGraph): Job | undefined =>
 export function decodedData(object: KubeObject): Record<string, string> {
   const { data = {} } = object as Secret | ConfigMap;
   if (!isKind(object, Secret)) return data;
-  return Object.fromEntries(
-    Object.entries(data).map(([key, value]) => [key, Buffer.from(value, 'base64').toString()]),
-  );
+  return mapValues(data, (value) => Buffer.from(value, 'base64').toString());
 }
 
 export function settingsIn(from: Task | Job, graph: ObjectGraph): Setting[] {
