@@ -14,6 +14,10 @@ export function tryParseJson<T = unknown>(json: { toString(): string } | undefin
   return json === undefined ? undefined : tryOrUndefined(() => parseBoundedJson<T>(json));
 }
 
+/** Writes one UTF-16 code unit as JSON's `\uXXXX`. */
+export const unicodeEscape = (unit: string): string =>
+  `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+
 /** Deep-copies a JSON value. Several times faster than structuredClone for small objects. */
 export function copyJson<T>(value: T): T {
   if (typeof value !== 'object' || value === null) return value;

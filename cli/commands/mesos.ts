@@ -1,8 +1,7 @@
 /** `gantry mesos`: serves Mesos frameworks with the caller's permissions, until it is interrupted. */
 import { once } from 'node:events';
 import { stderrLogger } from '../../lib/stderr-logger.ts';
-import type { MesosFlags } from '../../mesos/serve.ts';
-import { serveMesos } from '../../mesos/serve.ts';
+import { type MesosFlags, serveMesos } from '../../mesos/serve.ts';
 import type { CommandFunction } from '../command.ts';
 
 export const mesos: CommandFunction<MesosFlags> = async (context, _args, flags) => {

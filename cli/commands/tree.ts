@@ -83,7 +83,6 @@ type Owned = Map<string, TreeNode[]>;
 
 /** Returns all objects that have owners, in one namespace or in all namespaces. */
 async function ownedObjects(session: Session, namespace: string | undefined): Promise<Owned> {
-  const scope = namespace === undefined ? {} : { namespace };
   // List only the resources that support watch. The other resources are computed on request rather than
   // stored. Also skip Pods, because they duplicate Tasks, and skip Events, because they have no owners.
   const isAsked = ({ kind, namespaced, verbs }: ApiResource): boolean =>
@@ -91,7 +90,7 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
   const resources = (await session.discovery.all()).filter(isAsked);
   const lists = await Promise.all(
     resources.map((resource) =>
-      shownObjects(session, { resource, ...scope }).catch((error: unknown): TreeNode[] => {
+      shownObjects(session, { resource, namespace }).catch((error: unknown): TreeNode[] => {
         if (hasReason(error, 'Forbidden', 'NotFound', 'MethodNotAllowed')) return [];
         throw error;
       }),

@@ -6,7 +6,7 @@ import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-re
 import { expectedNodeUsage, schedulableCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
+import { formatAmount, type ResourceAmounts, resourceAmounts, sumAmounts } from '../../api/meta/quantity.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries } from './generic.ts';
@@ -62,11 +62,8 @@ function allocatedEntries({ status }: Node, tasks: readonly Task[]): Entry[] {
 }
 
 function limitsOf(tasks: readonly Task[]): ResourceAmounts {
-  const total: ResourceAmounts = {};
-  for (const { spec } of tasks) {
-    for (const { resources } of spec.containers) addAmounts(total, resourceAmounts(resources.limits));
-  }
-  return total;
+  const containers = tasks.flatMap(({ spec }) => spec.containers);
+  return sumAmounts(containers.map(({ resources }) => resourceAmounts(resources.limits)));
 }
 
 function share(name: string, amount: number, of: number): string {

@@ -31,15 +31,13 @@ interface LoginOptions extends ProviderOptions {
 export const login: CommandFunction<LoginOptions> = async (context, _args, options) => {
   const { io, signal, env } = context;
   const settings = settingsOf(options);
-  const [{ cluster, namespace, contextName }, { connect }, { putContextUser }] = await Promise.all([
+  const [{ cluster, namespace, contextName }, http, { putContextUser }] = await Promise.all([
     context.session(),
     import('../../client/http-client.ts'),
     import('../../client/access/kubeconfig-file.ts'),
   ]);
   // Connect anonymously, because the context's current credentials may have expired.
-  const client = connect({ ...cluster, namespace });
-  const providers = await providersOf(client);
-  client.close();
+  const providers = await http.withClient({ ...cluster, namespace }, providersOf);
   const chosen = chosenProvider(providers, options);
   const cache = new TokenCache(chosen, env);
   const clientSecret =

@@ -3,6 +3,7 @@
  * one line of ASCII.
  */
 import { InputBudget, type InputLimits, objectLimits } from '../../lib/bounded-reader.ts';
+import { unicodeEscape } from '../../lib/json.ts';
 
 /** One call of a scheduler can launch or reconcile thousands of tasks. */
 export const callLimits: InputLimits = { ...objectLimits, values: 1_000_000, fields: 1_000_000 };
@@ -19,11 +20,7 @@ export function parseMesosJson(json: Buffer, limits = callLimits): unknown {
  * characters, the two numbers are equal.
  */
 export function mesosJson(message: unknown): Buffer {
-  const text = JSON.stringify(message).replace(
-    /[\u007f-\uffff]/g,
-    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-  return Buffer.from(text, 'latin1');
+  return Buffer.from(JSON.stringify(message).replace(/[\u007f-\uffff]/g, unicodeEscape), 'latin1');
 }
 
 function withoutNulls(_key: string, value: unknown): unknown {

@@ -8,8 +8,7 @@
 import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { detectCgroups } from '../../nodeagent/cgroup/cgroups.ts';
-import type { ClusterHome, ClusterRecord } from './cluster-home.ts';
-import { clusterCgroup } from './cluster-home.ts';
+import { type ClusterHome, type ClusterRecord, clusterCgroup } from './cluster-home.ts';
 import { hasLink, namespacePath } from './network.ts';
 
 /**

@@ -3,8 +3,7 @@
  */
 import { packageRoot } from '../host/package-root.ts';
 import { homeOfFlags } from '../install/machine-home.ts';
-import type { UpgradeFlags } from './upgrade-cluster.ts';
-import { type UpgradeContext, upgradeCluster } from './upgrade-cluster.ts';
+import { type UpgradeContext, type UpgradeFlags, upgradeCluster } from './upgrade-cluster.ts';
 
 export interface UpgradeCaller extends Pick<UpgradeContext, 'client' | 'requestAgent' | 'clock'> {
   io: UpgradeContext['output'];

@@ -41,6 +41,7 @@ export async function serveClusterDashboard(options: ClusterDashboardOptions): P
     namespace: 'default',
     ca: await options.ca(),
   });
+  // Unauthenticated users can trigger these requests, so they must not leave connections open.
   const authenticator = new TokenAuthenticator(async (token) => {
     const config = { ...(await anonymousConfig()), token };
     const userName = await withClient(config, nameOf);

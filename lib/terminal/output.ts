@@ -5,6 +5,7 @@
  * Invariant: control characters in text from an API object never reach a terminal unescaped. The `out` and
  * `err` methods escape all control characters. Only `styled` passes escape sequences through.
  */
+import { unicodeEscape } from '../json.ts';
 
 export interface Output {
   /** Writes to standard output; no line feed is added. */
@@ -66,7 +67,7 @@ const controlCharacters = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u2028-\u202e
  * and line feeds are preserved.
  */
 export function printable(text: string, { isTerminal }: Pick<Output, 'isTerminal'>): string {
-  return isTerminal ? text.replace(controlCharacters, escaped) : text;
+  return isTerminal ? text.replace(controlCharacters, unicodeEscape) : text;
 }
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point
@@ -80,12 +81,8 @@ export function printableLog(text: string, { isTerminal, colours }: Output): str
   if (!isTerminal) return text;
   const parts = text.split(colourCode).filter((part) => colours || !colourCode.test(part));
   return parts
-    .map((part) => (colourCode.test(part) ? part : part.replace(controlCharacters, escaped)))
+    .map((part) => (colourCode.test(part) ? part : part.replace(controlCharacters, unicodeEscape)))
     .join('');
-}
-
-function escaped(character: string): string {
-  return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }
 
 /** ANSI foreground colours by name. */

@@ -11,8 +11,7 @@ import { deployerCommand } from '../../api/kinds/applications/application-names.
 import { builderCommand } from '../../api/kinds/images/builder-task.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { shellQuoted } from '../../lib/shell-quote.ts';
-import type { Start, StartHook } from './hook.ts';
-import { isPlainProcess } from './hook.ts';
+import { isPlainProcess, type Start, type StartHook } from './hook.ts';
 import { nodeRuntime } from './node-runtime.ts';
 
 const fetchName = 'gantry-fetch';

@@ -119,8 +119,7 @@ const loopbackOnly = { address: '127.0.0.1', result: {}, mappings: [], offline: 
 
 export class TaskNetworks {
   readonly #directory: string;
-  readonly #runDirectory: string;
-  readonly #options: Omit<TaskNetworksOptions, 'runDirectory'>;
+  readonly #options: TaskNetworksOptions;
   /**
    * Network setups in progress, by task uid. A task's containers start concurrently and must share one setup.
    */
@@ -135,9 +134,8 @@ export class TaskNetworks {
    */
   readonly #sharedRules = new InFlightLimit(1);
 
-  constructor({ runDirectory, ...options }: TaskNetworksOptions) {
-    this.#directory = networkDirectory(runDirectory);
-    this.#runDirectory = runDirectory;
+  constructor(options: TaskNetworksOptions) {
+    this.#directory = networkDirectory(options.runDirectory);
     this.#options = options;
   }
 
@@ -158,7 +156,7 @@ export class TaskNetworks {
       hairpinMode: true,
       ipam: {
         type: 'host-local',
-        dataDir: join(this.#runDirectory, 'cni'),
+        dataDir: join(this.#options.runDirectory, 'cni'),
         ranges: subnets.map((subnet) => [{ subnet }]),
         routes: subnets.map((subnet) => ({ dst: familySyntax(subnet).everywhere })),
       },

@@ -2,8 +2,7 @@
  * Runs the handler of a probe or lifecycle hook: a command in the container, an HTTP or gRPC request, or a
  * TCP connection. The target is the task unless a host is specified. At most 10 KB of the response is read.
  */
-import type { IncomingMessage } from 'node:http';
-import { request as requestHttp } from 'node:http';
+import { type IncomingMessage, request as requestHttp } from 'node:http';
 import { type RequestOptions, request as requestHttps } from 'node:https';
 import { connect as connectTls } from 'node:tls';
 import type { Handler, HttpGet } from '../../api/kinds/tasks/task-probes.ts';

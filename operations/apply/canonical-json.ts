@@ -1,14 +1,11 @@
 /** Serializes JSON deterministically, with keys sorted as Go's encoder (and thus kubectl) sorts map keys. */
-import { withSortedKeys } from '../../lib/json.ts';
+import { unicodeEscape, withSortedKeys } from '../../lib/json.ts';
 
 export type Json = Record<string, unknown>;
 
 /** Returns single-line JSON with Go's escaping, byte-for-byte identical to kubectl's output. */
 export function canonicalJson(value: unknown): string {
-  return (JSON.stringify(withSortedKeys(value)) ?? '').replace(
-    /[<>&\u2028\u2029]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+  return (JSON.stringify(withSortedKeys(value)) ?? '').replace(/[<>&\u2028\u2029]/g, unicodeEscape);
 }
 
 /** Sets an own property. Unlike assignment, this is safe for the key `__proto__`. */

@@ -16,11 +16,10 @@ import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { recordedVersions } from '../history/recorded-versions.ts';
+import type { NamespaceScope } from '../objects/task-name.ts';
 import { findStored, requireReference } from './cluster-images.ts';
 
-export interface NamespaceRequest {
-  client: Client;
-  namespace: string;
+export interface NamespaceRequest extends NamespaceScope {
   signal: AbortSignal;
 }
 

@@ -7,7 +7,8 @@ import { schemeOf } from '../../api/kinds/services/port-scheme.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
 import { poll } from '../../lib/poll.ts';
-import { type Destination, serviceOf } from './live-objects.ts';
+import type { NamespaceScope } from '../objects/task-name.ts';
+import { serviceOf } from './live-objects.ts';
 import type { Conversion } from './objects/convert.ts';
 import { accepts } from './port-probe.ts';
 
@@ -30,7 +31,7 @@ export interface MachinePort {
   port?: number;
 }
 
-interface AddressRequest extends Destination {
+interface AddressRequest extends NamespaceScope {
   /** Set if the cluster runs on this machine. */
   hostPorts?: readonly MachinePort[] | undefined;
   /** The words that run a command in the network of a rootless cluster. */

@@ -3,7 +3,7 @@
  * copy, a host path or part of another claim, any of which would hide the data.
  */
 import { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
-import type { Client } from '../../client/client.ts';
+import type { NamespaceScope } from '../objects/task-name.ts';
 import { shownPath } from './file/local-file.ts';
 import type { Mount } from './file/mounts.ts';
 import type { Project } from './file/project.ts';
@@ -11,13 +11,11 @@ import { bindClaimName, bindMountsOf, holdsNoFiles } from './objects/bind-source
 import { type ComposeObject, projectLabel } from './objects/compose-object.ts';
 import { type Conversion, convertProject } from './objects/convert.ts';
 
-interface Destination {
-  client: Client;
-  namespace: string;
-}
-
 /** Converts the project again if necessary, so that a directory without files keeps the claim that it has. */
-export async function withKeptClaims(conversion: Conversion, destination: Destination): Promise<Conversion> {
+export async function withKeptClaims(
+  conversion: Conversion,
+  destination: NamespaceScope,
+): Promise<Conversion> {
   const { project, objects, local } = conversion;
   const replaced = await mountsWithUnusedClaims(objects, project, destination);
   const kept = replaced.filter(({ source }) => holdsNoFiles(source));
@@ -32,7 +30,7 @@ export async function withKeptClaims(conversion: Conversion, destination: Destin
 export async function refuseReplacedClaims(
   objects: readonly ComposeObject[],
   project: Project,
-  destination: Destination,
+  destination: NamespaceScope,
 ): Promise<void> {
   const replaced = await mountsWithUnusedClaims(objects, project, destination);
   const mount = replaced.find(({ readOnly, source }) => !readOnly || holdsNoFiles(source));
@@ -46,7 +44,7 @@ export async function refuseReplacedClaims(
 async function mountsWithUnusedClaims(
   objects: readonly ComposeObject[],
   project: Project,
-  { client, namespace }: Destination,
+  { client, namespace }: NamespaceScope,
 ): Promise<Mount[]> {
   const mounts = bindMountsOf(project);
   if (mounts.length === 0) return [];

@@ -16,17 +16,12 @@ import {
 import { hasReason, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { wholeUnits } from '../../api/meta/quantity.ts';
-import type { Client } from '../../client/client.ts';
 import { merged } from '../apply/three-way-merge.ts';
+import type { NamespaceScope } from '../objects/task-name.ts';
 import { refuseReplacedClaims } from './bind-claims.ts';
 import type { Project } from './file/project.ts';
 import { type ComposeObject, objectName, projectLabel, serviceLabel } from './objects/compose-object.ts';
 import { refuseSecondWriters, warnOfReplacedVolumes } from './renames.ts';
-
-export interface Destination {
-  client: Client;
-  namespace: string;
-}
 
 export interface LiveObject {
   resource: Resource<KubeObject>;
@@ -55,7 +50,7 @@ const resources: readonly Resource<KubeObject>[] = [
 export async function fitToNamespace(
   objects: readonly ComposeObject[],
   project: Project,
-  { client, namespace }: Destination,
+  { client, namespace }: NamespaceScope,
 ): Promise<ComposeObject[]> {
   await refuseReplacedClaims(objects, project, { client, namespace });
   await checkRenames(objects, project, { client, namespace });
@@ -86,7 +81,7 @@ export async function fitToNamespace(
 async function checkRenames(
   objects: readonly ComposeObject[],
   project: Project,
-  { client, namespace }: Destination,
+  { client, namespace }: NamespaceScope,
 ): Promise<void> {
   if (project.services.every(({ mounts }) => mounts.length === 0)) return;
   const { items: jobs } = await client.list(Job, {
@@ -119,7 +114,7 @@ export interface ProjectObjects {
 
 export async function listProjectObjects(
   project: Project,
-  { client, namespace }: Destination,
+  { client, namespace }: NamespaceScope,
 ): Promise<ProjectObjects> {
   const lists = await Promise.all(
     resources.map(async (resource): Promise<LiveObject[]> => {
@@ -168,7 +163,7 @@ export function staleObjects({ defined }: ProjectObjects, wanted: readonly Compo
 }
 
 /** Returns false for a user who may not read the namespace. */
-export async function lacksNamespace({ client, namespace }: Destination): Promise<boolean> {
+export async function lacksNamespace({ client, namespace }: NamespaceScope): Promise<boolean> {
   try {
     await client.get(Namespace, { name: namespace });
     return false;

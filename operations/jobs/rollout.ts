@@ -144,8 +144,5 @@ export function hasRollout({ resource }: Located): boolean {
   return traitsOf(resource).workload?.rollout === true;
 }
 
-export const isJob = ({ resource }: Located): boolean => isOf(resource, Job);
-
-function isOf(resource: Located['resource'], { kind, group }: { kind: string; group: string }): boolean {
-  return resource.kind === kind && resource.group === group;
-}
+export const isJob = ({ resource }: Located): boolean =>
+  resource.kind === Job.kind && resource.group === Job.group;

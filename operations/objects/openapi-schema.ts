@@ -58,14 +58,14 @@ export class SchemaReader {
    * map) or of the items (for a list).
    */
   member(schema: OpenApiSchema, name: string): OpenApiSchema | undefined {
-    const { properties = {}, additionalProperties, items } = this.#resolved(schema);
+    const { properties = {}, additionalProperties, items } = this.resolved(schema);
     if (Object.hasOwn(properties, name)) return properties[name];
     return typeof additionalProperties === 'object' ? additionalProperties : items;
   }
 
   /** Returns the type name in kubectl's notation: `[]Container`, `map[string]string`, `Object`, `integer`. */
   typeName(schema: OpenApiSchema): string {
-    const { type, items, additionalProperties } = this.#resolved(schema);
+    const { type, items, additionalProperties } = this.resolved(schema);
     const named = refOf(schema)?.split('.').at(-1);
     if (type === 'array') return `[]${items ? this.typeName(items) : 'Object'}`;
     if (typeof additionalProperties === 'object') return `map[string]${this.typeName(additionalProperties)}`;
@@ -74,26 +74,22 @@ export class SchemaReader {
   }
 
   description(schema: OpenApiSchema): string {
-    return schema.description ?? this.#resolved(schema).description ?? '';
-  }
-
-  resolved(schema: OpenApiSchema): OpenApiSchema {
-    return this.#resolved(schema);
+    return schema.description ?? this.resolved(schema).description ?? '';
   }
 
   /** Returns the innermost schema, after following references and unwrapping lists and maps. */
   #inner(schema: OpenApiSchema): OpenApiSchema {
-    const found = this.#resolved(schema);
+    const found = this.resolved(schema);
     if (found.items) return this.#inner(found.items);
     if (typeof found.additionalProperties === 'object') return this.#inner(found.additionalProperties);
     return found;
   }
 
-  #resolved(schema: OpenApiSchema): OpenApiSchema {
+  resolved(schema: OpenApiSchema): OpenApiSchema {
     const name = refOf(schema);
     const target = name === undefined ? undefined : this.#schemas[name];
     return target
-      ? { ...this.#resolved(target), ...(schema.description ? { description: schema.description } : {}) }
+      ? { ...this.resolved(target), ...(schema.description ? { description: schema.description } : {}) }
       : schema;
   }
 }

@@ -2,8 +2,8 @@
 import { Upload } from '../../api/kinds/resources.ts';
 import { undefinedIf } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { Client } from '../../client/client.ts';
 import { collectionPath } from '../../client/resource-path.ts';
+import type { NamespaceScope } from '../objects/task-name.ts';
 import type { PackedUpload, UploadPart } from './pack-upload.ts';
 
 export interface UploadProgress {
@@ -12,9 +12,7 @@ export interface UploadProgress {
   missingBytes: number;
 }
 
-interface Destination {
-  client: Client;
-  namespace: string;
+interface Destination extends NamespaceScope {
   signal?: AbortSignal;
 }
 

@@ -6,15 +6,14 @@ import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { isWithin } from '../../lib/platform.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import type { NamespaceScope } from '../objects/task-name.ts';
 import { type PackedUpload, packUpload } from './pack-upload.ts';
 import { listProjectFiles, type ProjectFiles } from './project-files.ts';
 import { type RunRequest, runJob, workingDirectory } from './run-job.ts';
 import { checkCommand } from './script-checks.ts';
 import { sendUpload, type UploadProgress } from './send-upload.ts';
 
-export interface RunContext {
-  client: Client;
-  namespace: string;
+export interface RunContext extends NamespaceScope {
   signal: AbortSignal;
 }
 

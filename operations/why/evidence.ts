@@ -1,7 +1,6 @@
 /** Reads the evidence for a cause: logs, connections and warning events. The caller redacts it. */
 import { Event, Task } from '../../api/kinds/resources.ts';
-import type { KubeObject } from '../../api/meta/object-meta.ts';
-import { timestamp } from '../../api/meta/object-meta.ts';
+import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
 import type { Clock } from '../../lib/clock.ts';

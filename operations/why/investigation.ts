@@ -5,8 +5,7 @@
 
 import type { ControllersStatus } from '../../api/kinds/health/evidence.ts';
 import { isKind } from '../../api/kinds/health/related.ts';
-import type { Task } from '../../api/kinds/resources.ts';
-import { Service } from '../../api/kinds/resources.ts';
+import { Service, type Task } from '../../api/kinds/resources.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';

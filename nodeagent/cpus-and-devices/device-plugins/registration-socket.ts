@@ -35,7 +35,7 @@ export class RegistrationSocket {
     await mkdir(this.#directory, { recursive: true, mode: 0o755 });
     this.#handle = await open(this.#directory);
     const path = this.pathOf(socketName);
-    if (await connects({ path: path }))
+    if (await connects({ path }))
       throw new Error(
         `another program, such as a kubelet, listens on ${join(this.#directory, socketName)}, so device plugins cannot register with this node; stop that program, or set --host-root`,
       );

@@ -1,7 +1,6 @@
 /** A log archive in a directory, usually a network file system that all nodes mount. */
 import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { ifMissing } from '../../../lib/errors.ts';
 import type { LogArchive } from './archive.ts';
 
 export class DirectoryArchive implements LogArchive {
@@ -23,7 +22,10 @@ export class DirectoryArchive implements LogArchive {
     const found = await readdir(join(this.#directory, prefix), {
       recursive: true,
       withFileTypes: true,
-    }).catch(ifMissing([]));
+    }).catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return [];
+      throw error;
+    });
     return found
       .filter((entry) => entry.isFile() && !entry.name.endsWith('.part'))
       .map((entry) => join(entry.parentPath, entry.name).slice(join(this.#directory, '/').length))

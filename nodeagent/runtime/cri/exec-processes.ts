@@ -27,8 +27,8 @@ const findTimeoutMs = 5000;
  */
 export async function topLevelProcesses(group: string): Promise<number[]> {
   const pids = await processesIn(group);
-  const parents = await Promise.all(pids.map(parentOf));
-  return pids.filter((_pid, at) => !pids.includes(parents[at] ?? 0));
+  const stats = await Promise.all(pids.map(procStat));
+  return pids.filter((_pid, at) => !pids.includes(stats[at]?.parent ?? 0));
 }
 
 export interface ExpectedExec {
@@ -91,8 +91,4 @@ export function withProcessKill(command: Command, process: Promise<ProcessId | u
     await command.kill();
   };
   return { stdin, stdout, stderr, exited, resize: (size) => command.resize(size), kill };
-}
-
-async function parentOf(pid: number): Promise<number | undefined> {
-  return (await procStat(pid))?.parent;
 }

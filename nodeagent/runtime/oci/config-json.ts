@@ -3,8 +3,7 @@
  * limits and features. Pure functions.
  */
 import { containerSecurity } from '../../task/container-security.ts';
-import type { ContainerLimits } from '../../task/limits.ts';
-import { cpuPeriodMicros, cpuQuotaMicros } from '../../task/limits.ts';
+import { type ContainerLimits, cpuPeriodMicros, cpuQuotaMicros } from '../../task/limits.ts';
 import { type BindMount, type ContainerSpec, sharedMemoryBytes } from '../runtime.ts';
 import type { DeviceParts, Mount } from './device-edits.ts';
 import type { HostFacts } from './host-facts.ts';
