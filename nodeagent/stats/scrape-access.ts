@@ -9,9 +9,10 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { ApiError } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
 import { RecentMap } from '../../lib/recent-map.ts';
 import { TokenBuckets } from '../../lib/token-buckets.ts';
-import type { ApiPartOptions } from '../part-options.ts';
+import type { PartOptions } from '../part-options.ts';
 
 type Subresource = 'metrics' | 'stats';
 
@@ -29,7 +30,8 @@ const refusedForMs = 30_000;
 const maxDecisions = 256;
 const reviewTimeoutMs = 5000;
 
-export interface ScrapeAccessOptions extends ApiPartOptions {
+export interface ScrapeAccessOptions extends PartOptions {
+  client: Pick<Client, 'raw'>;
   node: string;
 }
 
