@@ -1,11 +1,8 @@
 /** The dependencies of `gantry server`, `gantry join` and `gantry leave`. */
-import type { Clock } from '../../lib/clock.ts';
 import type { Output } from '../output.ts';
-import type { MachineHome } from './machine-home.ts';
+import type { OnMachine } from './etcd-access.ts';
 
-export interface MachineContext {
-  home: MachineHome;
-  clock: Clock;
+export interface MachineContext extends OnMachine {
   output: Output;
   isRoot: boolean;
   /** The PATH of the user who runs the command. */

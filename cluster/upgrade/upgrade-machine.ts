@@ -41,11 +41,9 @@ const timeoutMs = 120_000;
 /** All components must run this long without a restart for the upgrade to count as successful. */
 const steadyMs = 3_000;
 
-export interface Upgrade {
-  home: MachineHome;
+export interface Upgrade extends OnMachine {
   /** The directory of the build to upgrade to. The directory's name is the build's version. */
   release: string;
-  clock: Clock;
 }
 
 /**

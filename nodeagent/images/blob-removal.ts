@@ -9,6 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { appendFile, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifMissing } from '../../lib/errors.ts';
+import { succeeds } from '../../lib/succeeds.ts';
 import { blobPath, blobsOf, readMeta } from './image-store.ts';
 import { layersDirectory } from './layers/layer-store.ts';
 
@@ -26,11 +27,8 @@ export async function removeUnusedBlobs(directory: string, digests: readonly str
   const moved = new Map<string, string>();
   for (const digest of digests.filter((each) => !needed.has(each))) {
     const trash = join(directory, 'tmp', randomUUID());
-    await rename(pathOf(directory, digest), trash).then(
-      () => moved.set(digest, trash),
-      // The blob was never stored, or another process has already removed it.
-      () => {},
-    );
+    // The rename fails if the blob was never stored, or another process has already removed it.
+    if (await succeeds(rename(pathOf(directory, digest), trash))) moved.set(digest, trash);
   }
   if (moved.size === 0) return;
   // Check again and move needed blobs back. Since the first check, a pull may have pinned a blob and found it present.

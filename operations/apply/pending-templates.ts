@@ -14,7 +14,7 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { type Applied, applyTogether } from './apply-objects.ts';
-import type { DesiredObject } from './manifest-objects.ts';
+import { type DesiredObject, withManifestPosition } from './manifest-objects.ts';
 import { storedDefinition, templatesUsedBy, type UsedTemplates, workflowSpecOf } from './template-names.ts';
 import { lastAppliedAnnotation, withLastApplied } from './three-way-merge.ts';
 
@@ -28,7 +28,11 @@ export class PendingTemplates {
   }
 
   /** Call this for each object in the order of the manifests. `send` performs a server-side dry run. */
-  async dryRun(wanted: DesiredObject, send: (wanted: DesiredObject) => Promise<Applied>): Promise<Applied> {
+  dryRun(wanted: DesiredObject, send: (wanted: DesiredObject) => Promise<Applied>): Promise<Applied> {
+    return this.#dryRun(wanted, send).catch((error) => Promise.reject(withManifestPosition(error, wanted)));
+  }
+
+  async #dryRun(wanted: DesiredObject, send: (wanted: DesiredObject) => Promise<Applied>): Promise<Applied> {
     const { object } = wanted;
     const spec = workflowSpecOf(object);
     if (!spec || this.#definitions.size === 0) return this.#note(await send(wanted));

@@ -5,7 +5,7 @@
 import { Namespace } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import { type Applied, type ApplySettings, applyTogether } from './apply-objects.ts';
-import { type DesiredObject, withManifestPosition } from './manifest-objects.ts';
+import type { DesiredObject } from './manifest-objects.ts';
 import { PendingTemplates } from './pending-templates.ts';
 
 export class ServerDryRun {
@@ -23,11 +23,7 @@ export class ServerDryRun {
 
   /** Returns what applying the object would do. An error names the file and line that caused it. */
   async apply(wanted: DesiredObject): Promise<Applied> {
-    try {
-      return await this.#templates.dryRun(wanted, (one) => this.#send(one));
-    } catch (error) {
-      throw withManifestPosition(error, wanted);
-    }
+    return this.#templates.dryRun(wanted, (one) => this.#send(one));
   }
 
   async #send(wanted: DesiredObject): Promise<Applied> {

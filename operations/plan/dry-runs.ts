@@ -8,7 +8,7 @@ import { Namespace, PriorityClass, type Resource } from '../../api/kinds/resourc
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { type Applied, applyTogether } from '../apply/apply-objects.ts';
-import { type DesiredObject, withManifestPosition } from '../apply/manifest-objects.ts';
+import type { DesiredObject } from '../apply/manifest-objects.ts';
 import { PendingTemplates } from '../apply/pending-templates.ts';
 import type { ClusterSnapshot } from '../cluster-snapshot.ts';
 
@@ -42,11 +42,7 @@ export class DryRuns {
 
   /** Returns the result that `gantry apply` would have for the object. */
   async apply(wanted: DesiredObject): Promise<Applied> {
-    try {
-      return await this.#templates.dryRun(wanted, (one) => this.#send(one));
-    } catch (error) {
-      throw withManifestPosition(error, wanted);
-    }
+    return this.#templates.dryRun(wanted, (one) => this.#send(one));
   }
 
   async #send(wanted: DesiredObject): Promise<Applied> {

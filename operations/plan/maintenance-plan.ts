@@ -15,19 +15,14 @@ import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { quorumProblem, readQuorums } from '../../controllers/nodes/node-maintenance/quorum.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { type DrainChoice, DrainPlanner } from '../../scheduler/maintenance/drain-planner.ts';
-import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { profileOfScheduler, readClusterSnapshot } from '../cluster-snapshot.ts';
 import { retryOnConflict } from '../objects/conflict-retry.ts';
-import type { WarningHandler } from '../warnings.ts';
+import type { ExplainOptions } from '../why/task-why.ts';
 
-export interface MaintenancePlanOptions extends ProfileFlags {
-  client: Client;
-  clock: Clock;
+export interface MaintenancePlanOptions extends ExplainOptions {
   /** The time that one node's maintenance takes. Defaults to the mean of the latest round, or to five minutes. */
   nodeMs?: number | undefined;
-  onWarning: WarningHandler;
 }
 
 export interface MaintenancePlan {

@@ -36,9 +36,6 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { childNameOf, definitionOf, jobSpecOf } from '../../api/kinds/workflows/workflow-state.ts';
 import { undefinedIf } from '../../api/meta/api-error.ts';
 import { type AnyObject, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
-import type { Client } from '../../client/client.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import type { Applied } from '../apply/apply-objects.ts';
 import type { DesiredObject } from '../apply/manifest-objects.ts';
@@ -50,7 +47,7 @@ import {
   waitingTasks,
 } from '../cluster-snapshot.ts';
 import { runDraft } from '../jobs/run-draft.ts';
-import type { WarningHandler } from '../warnings.ts';
+import type { ExplainOptions } from '../why/task-why.ts';
 import { DryRuns } from './dry-runs.ts';
 import { firstSteps, omissionWarnings } from './omissions.ts';
 import { plannedClaims } from './planned-claims.ts';
@@ -65,11 +62,8 @@ import { jobsOfWorkloads } from './workload-jobs.ts';
 
 export type { PlannedTask };
 
-export interface PlanOptions extends ProfileFlags {
-  client: Client;
+export interface PlanOptions extends ExplainOptions {
   wanted: readonly DesiredObject[];
-  clock: Clock;
-  onWarning: WarningHandler;
   /** Returns an object as it would be stored. Defaults to a dry run of `gantry apply`. */
   dryRun?: (wanted: DesiredObject) => Promise<Applied>;
 }

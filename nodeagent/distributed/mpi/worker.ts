@@ -7,6 +7,7 @@ import { connect, type Socket } from 'node:net';
 import { execa } from 'execa';
 import { systemClock } from '../../../lib/clock.ts';
 import { poll } from '../../../lib/poll.ts';
+import { succeeds } from '../../../lib/succeeds.ts';
 import { exitCodeOf, type MpiSettings, receive, send, stopSignals } from './protocol.ts';
 
 const reconnectMs = 200;
@@ -34,10 +35,7 @@ async function connectToLeader({ addresses: [host = ''], leaderPort: port }: Mpi
   process.stderr.write(`gantry-mpi: connecting to the leader at ${host} port ${port}\n`);
   const tryConnect = (): Promise<Socket | undefined> => {
     const socket = connect({ host, port, keepAlive: true, keepAliveInitialDelay: 30_000 });
-    return once(socket, 'connect').then(
-      () => socket,
-      () => undefined,
-    );
+    return succeeds(once(socket, 'connect')).then((isConnected) => (isConnected ? socket : undefined));
   };
   return (await poll(tryConnect, { clock: systemClock, intervalMs: reconnectMs }))!;
 }

@@ -5,6 +5,7 @@
  */
 import { lstatSync, readdirSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { ifMissing } from '../../../lib/errors.ts';
 
 /**
  * The host paths that are mounted read-only into containers, at the same location as on the host. /etc/ssl
@@ -78,19 +79,14 @@ function isStillPrivate(path: string): boolean {
   try {
     return isPrivate(lstatSync(path));
   } catch (error) {
-    if (isMissing(error)) return false;
-    throw error;
+    // A path that a rootless agent cannot reach is out of its containers' reach too.
+    return ifMissing(false, 'EACCES')(error);
   }
 }
 
 function isPrivate(stats: Stats): boolean {
   const needed = stats.isDirectory() ? 0o005 : 0o004;
   return (stats.mode & needed) !== needed;
-}
-
-/** A path that a rootless agent cannot reach is out of its containers' reach too. */
-function isMissing(error: unknown): boolean {
-  return ['ENOENT', 'ENOTDIR', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '');
 }
 
 function privatePathsIn(directory: string, depth: number): string[] {
@@ -113,8 +109,7 @@ function entriesOf(directory: string): string[] {
     const entries = readdirSync(directory, { withFileTypes: true });
     return entries.filter((entry) => !entry.isSymbolicLink()).map(({ name }) => name);
   } catch (error) {
-    if (isMissing(error)) return [];
-    throw error;
+    return ifMissing([], 'EACCES')(error);
   }
 }
 
