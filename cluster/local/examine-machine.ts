@@ -4,25 +4,17 @@
  */
 
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Driver } from '../host/driver.ts';
 import { installPackages, packagesScript } from '../host/system-packages.ts';
 import type { ClusterRecord } from './cluster-home.ts';
 import { networkNamespacesProblem } from './network.ts';
 import { gatewayProblem } from './outbound/gateway.ts';
-import { nodeCountOf, planOffline } from './plan.ts';
+import { nodeCountOf, type Plan, planOffline } from './plan.ts';
 import { rootlessProblems } from './rootless/requirements.ts';
 import type { UpOptions } from './up-options.ts';
 
-export interface Machine {
-  driver: Driver;
-  /** Whether each node can get its own network namespace on this host. */
-  namespaces: boolean;
-  /** Whether those namespaces are inside a user namespace. */
-  rootless?: boolean;
+export interface Machine extends Pick<Plan, 'driver' | 'namespaces' | 'rootless' | 'online'> {
   /** The cgroup that is delegated to a rootless cluster. */
   cgroup?: string | undefined;
-  /** Whether the nodes get a route beyond this machine. */
-  online?: boolean;
   /** Warnings for the user about features that are unavailable on this host. */
   warnings: string[];
 }

@@ -13,6 +13,7 @@ import { pluginSets } from '../../scheduler/core/profile.ts';
 import { chooseProfile } from '../../scheduler/profile-choice.ts';
 import { checkApiServerSettings, planApiServer } from '../api-server-settings.ts';
 import { agentPort, localPorts } from '../default-ports.ts';
+import type { Driver } from '../host/driver.ts';
 import type { ReservedPorts } from '../host/ports.ts';
 import {
   type ClusterHome,
@@ -23,16 +24,22 @@ import {
   ownNodes,
 } from './cluster-home.ts';
 import { nodeProgram } from './components.ts';
-import type { Machine } from './examine-machine.ts';
 import { type Bridge, chooseBridge, ipv6AddressOf } from './network.ts';
 import { planGateway } from './outbound/gateway.ts';
 import { chooseServiceRange, ipv6TaskRangeOf, taskRangeOf } from './routes.ts';
 import type { UpOptions } from './up-options.ts';
 
-export interface Plan extends Pick<Machine, 'driver' | 'namespaces' | 'rootless' | 'online'> {
+export interface Plan {
   home: ClusterHome;
   known: ClusterRecord | undefined;
   options: UpOptions;
+  /** Whether nodes can have network namespaces of their own. */
+  namespaces: boolean;
+  /** Whether those namespaces are inside a user namespace. */
+  rootless?: boolean;
+  /** Whether the nodes get a gateway. */
+  online?: boolean;
+  driver: Driver;
   /** Returns whether the named component already uses the port or has it reserved. */
   hasPort: (part: string, port: number) => Promise<boolean>;
   ports: ReservedPorts;
