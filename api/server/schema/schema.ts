@@ -4,7 +4,7 @@
  * until an object fails the fast check in fast-validation.ts.
  */
 
-import { Ajv, type ValidateFunction } from 'ajv';
+import { Ajv } from 'ajv';
 import { schemaPattern } from '../../kinds/custom/regular-expression.ts';
 import { formats, isKnownFormat } from '../../kinds/formats.ts';
 import type { Cause } from '../../meta/api-error.ts';
@@ -12,7 +12,7 @@ import { rounded } from '../../meta/exact-integers.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { passesFastValidation } from './fast-validation.ts';
 import { causesOf } from './field-errors.ts';
-import { isQuantitySchema, type JsonSchema, mapSharedSchema } from './json-schema.ts';
+import { isQuantitySchema, type JsonSchema, mapSharedSchema, oncePerSchema } from './json-schema.ts';
 import { type EmptyValueMode, withDefaults } from './schema-defaults.ts';
 import { pruneUnknownFields, type UnknownField, unknownFields } from './unknown-fields.ts';
 
@@ -43,8 +43,6 @@ export interface CompiledSchema {
  */
 export function compileSchema(schema: object, reading?: EmptyValueMode): CompiledSchema {
   const json = schema as JsonSchema;
-  const firstError = lazyValidator(json, false);
-  const allErrors = lazyValidator(json, true);
   return {
     json,
     applyDefaults: (draft) => void withDefaults(json, draft, reading),
@@ -52,14 +50,10 @@ export function compileSchema(schema: object, reading?: EmptyValueMode): Compile
       if (passesFastValidation(json, exact)) return [];
       const object = rounded(exact);
       if (object !== exact && passesFastValidation(json, object)) return [];
-      const quick = firstError();
-      if (quick(object)) return [];
       // For a very large object, report only the first validation error, because collecting all errors would
       // block the event loop.
-      if (hasMoreNodesThan(object, maxNodesForAllErrors)) return causesOf(quick.errors ?? []);
-      const thorough = allErrors();
-      thorough(object);
-      return causesOf(thorough.errors ?? []);
+      const validator = hasMoreNodesThan(object, maxNodesForAllErrors) ? firstError(json) : allErrors(json);
+      return validator(object) ? [] : causesOf(validator.errors ?? []);
     },
     unknownFields: (object) => unknownFields(json, object),
     prune: (object) => pruneUnknownFields(json, object),
@@ -68,13 +62,8 @@ export function compileSchema(schema: object, reading?: EmptyValueMode): Compile
 
 const maxNodesForAllErrors = 20_000;
 
-function lazyValidator(schema: JsonSchema, allErrors: boolean): () => ValidateFunction {
-  let validator: ValidateFunction | undefined;
-  return () => {
-    validator ??= newAjv(allErrors).compile(mapSharedSchema(schema, forValidation));
-    return validator;
-  };
-}
+const firstError = oncePerSchema((schema) => newAjv(false).compile(mapSharedSchema(schema, forValidation)));
+const allErrors = oncePerSchema((schema) => newAjv(true).compile(mapSharedSchema(schema, forValidation)));
 
 /**
  * The regular expression engine for schema patterns. RE2 runs in linear time, so a pattern that a user
