@@ -2,16 +2,16 @@
 /** Tests the command-line help of the cluster's component processes. */
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
-import { root } from './structure/source-tree.ts';
+import { builtScript } from './e2e/built-command.ts';
 
 it.each([
-  ['api/server/main.ts', '--store <url>'],
-  ['controllers/main.ts', '--kubeconfig <file>'],
-  ['scheduler/main.ts', '--kubeconfig <file>'],
-  ['nodeagent/main.ts', '--pki-dir <dir>'],
-  ['nodeagent/simulated/main.ts', '--kubeconfig <file>'],
+  ['api/server/main', '--store <url>'],
+  ['controllers/main', '--kubeconfig <file>'],
+  ['scheduler/main', '--kubeconfig <file>'],
+  ['nodeagent/main', '--pki-dir <dir>'],
+  ['nodeagent/simulated/main', '--kubeconfig <file>'],
 ])('%s --help lists the flags and marks the required ones', async (entry, flag) => {
-  const { stdout } = await execa(process.execPath, ['--import', 'tsx', entry, '--help'], { cwd: root });
+  const { stdout } = await execa(process.execPath, [builtScript(entry), '--help']);
   const [, row] = stdout.split(`  ${flag} `);
   expect(row?.split('\n  --')[0]).toContain('(required)');
 });

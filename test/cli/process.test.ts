@@ -4,37 +4,21 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { builtScript } from '../e2e/built-command.ts';
 
-const root = resolve(import.meta.dirname, '../..');
 const directory = mkdtempSync(join(tmpdir(), 'gantry-cli-'));
-const main = join(directory, 'cli/main.js');
 const kubeconfig = join(directory, 'kubeconfig');
-const contextCount = 20_000;
+/** With their long names, these contexts print 1 MB, which is more than a pipe holds. */
+const contextCount = 1000;
 
-/** Bundles the CLI as it is shipped, without the packages that only servers need. */
-beforeAll(async () => {
-  await build({
-    absWorkingDir: root,
-    entryPoints: ['cli/main.ts'],
-    outdir: directory,
-    outbase: '.',
-    bundle: true,
-    splitting: true,
-    platform: 'node',
-    format: 'esm',
-    target: 'node20',
-    external: ['classic-level', 'esbuild', 'etcd3', '@grpc/*', 'pino', '@fastify/*-compiler'],
-    banner: {
-      js: "import { createRequire as gantryRequire } from 'node:module'; const require = gantryRequire(import.meta.url);",
-    },
-    logLevel: 'silent',
-  });
-  writeFileSync(join(directory, 'package.json'), '{"type":"module"}');
-  const contexts = Array.from({ length: contextCount }, (_, at) => ({ name: `context-${at}`, context: {} }));
+beforeAll(() => {
+  const contexts = Array.from({ length: contextCount }, (_, at) => ({
+    name: `context-${at}`.padEnd(1000, 'x'),
+    context: {},
+  }));
   writeFileSync(kubeconfig, JSON.stringify({ kind: 'Config', contexts }));
 });
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -51,7 +35,10 @@ function run(words: readonly string[], closeAfterBytes?: number): Promise<Ended>
 
 function start(words: readonly string[]): ChildProcessByStdio<null, Readable, Readable> {
   const env = { ...process.env, KUBECONFIG: kubeconfig, HOME: directory, GANTRY_HOME: directory };
-  return spawn(process.execPath, [main, ...words], { env, stdio: ['ignore', 'pipe', 'pipe'] });
+  return spawn(process.execPath, [builtScript('cli/main'), ...words], {
+    env,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
 }
 
 /** Collects the output and exit code. After `closeAfterBytes` bytes it closes stdout, as `head` does. */

@@ -8,12 +8,12 @@ import { identify, signal } from '../../cluster/host/process-identity.ts';
 import { readComponents, Supervisor } from '../../cluster/supervisor.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { ignore, silentLogger } from '../../lib/logger.ts';
+import { builtScript } from '../e2e/built-command.ts';
 import { writePki } from '../kit/api-server-process.ts';
 import { eventually } from '../kit/eventually.ts';
 import { linux, needs } from '../kit/prerequisites.ts';
 import { adminAgent, send, testAuthority } from '../kit/test-authority.ts';
 
-const root = join(import.meta.dirname, '../..');
 const timeoutMs = 240_000;
 const bug = `const { parse } = JSON;
 JSON.parse = (text, reviver) => {
@@ -42,10 +42,10 @@ test('a hung API server is replaced, and the log names the request', {
   await writePki(scratch, authority);
   await writeFile(bugFile, bug);
   const args = [
-    ...['-C', root, process.execPath, '--require', bugFile, '--import', 'tsx', 'api/server/main.ts'],
+    ...['--require', bugFile, builtScript('api/server/main')],
     ...['--store', 'memory', '--port', '0', '--pki-dir', scratch],
   ];
-  await supervisor.start([{ name: 'apiserver', command: 'env', args, logFile }]);
+  await supervisor.start([{ name: 'apiserver', command: process.execPath, args, logFile }]);
   const portOf = (start: number) =>
     eventually(
       'the server listens',

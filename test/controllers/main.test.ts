@@ -7,12 +7,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Job, Lease, Namespace, ServiceAccount } from '../../api/kinds/resources.ts';
+import { builtScript } from '../e2e/built-command.ts';
 import { patience } from '../kit/eventually.ts';
 import { ControlPlane } from './control-plane.ts';
 
 const lease = { namespace: 'kube-system', name: 'gantry-controllers' };
 const web = { namespace: 'default', name: 'web' };
-const main = new URL('../../controllers/main.ts', import.meta.url).pathname;
 
 let plane: ControlPlane;
 let directory: string;
@@ -32,7 +32,7 @@ afterEach(async () => {
 });
 
 function startProcess(...args: string[]): ChildProcess {
-  const child = spawn(process.execPath, ['--import', 'tsx', main, ...args], {
+  const child = spawn(process.execPath, [builtScript('controllers/main'), ...args], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   children.push(child);

@@ -37,3 +37,9 @@ export function releaseTree(): string | undefined {
 export function builtCommand(...args: string[]): Command {
   return releaseTree() ? [join(tree, 'bin/gantry'), ...args] : checkoutCommand(...args);
 }
+
+/** Returns the script of a program in the checkout's build, which starts much faster than its source. */
+export function builtScript(entry: string): string {
+  checkoutCommand();
+  return join(root, 'dist', `${entry}.js`);
+}

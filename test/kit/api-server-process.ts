@@ -11,10 +11,14 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { createTokenKey, issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
+import { builtScript } from '../e2e/built-command.ts';
 import type { LoopReport } from './event-loop-monitor.ts';
 import { adminAgent, send, type TestAuthority, testAuthority } from './test-authority.ts';
 
 const root = new URL('../../', import.meta.url).pathname;
+
+/** The flags for Node.js that `report()` needs. */
+export const monitorFlags = ['--import', 'tsx', '--import', join(root, 'test/kit/event-loop-monitor.ts')];
 
 export interface ProcessResponse {
   status: number;
@@ -68,8 +72,7 @@ export class ApiServerProcess {
       process.execPath,
       [
         ...nodeFlags,
-        ...['--import', 'tsx', '--import', join(root, 'test/kit/event-loop-monitor.ts')],
-        ...[join(root, 'api/server/main.ts'), '--store', 'memory', '--port', '0', '--pki-dir', directory],
+        ...[builtScript('api/server/main'), '--store', 'memory', '--port', '0', '--pki-dir', directory],
         ...flags,
       ],
       { cwd: root, stdio: ['ignore', 'pipe', 'inherit', 'ipc'] },

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { shellQuoted } from '../../../lib/shell-quote.ts';
+import { builtScript } from '../../e2e/built-command.ts';
 import { freePorts } from '../../kit/free-port.ts';
 import { howToInstall, linux, needs } from '../../kit/prerequisites.ts';
 
@@ -39,11 +40,11 @@ async function runJob(
       OMPI_MCA_oob_tcp_if_include: network,
       PRTE_MCA_prte_if_include: network,
     };
-    const member = execa(
-      process.execPath,
-      ['--import', 'tsx', 'nodeagent/distributed/mpi/main.ts', ...role],
-      { env, reject: false, stdin: 'ignore' },
-    );
+    const member = execa(process.execPath, [builtScript('nodeagent/distributed/mpi/main'), ...role], {
+      env,
+      reject: false,
+      stdin: 'ignore',
+    });
     onTestFinished(() => {
       member.kill('SIGKILL');
       rmSync(env.TMPDIR, { recursive: true, force: true });

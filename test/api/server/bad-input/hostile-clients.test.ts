@@ -6,7 +6,7 @@
 import { once } from 'node:events';
 import https from 'node:https';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ApiServerProcess, type ProcessRequest } from '../../../kit/api-server-process.ts';
+import { ApiServerProcess, monitorFlags, type ProcessRequest } from '../../../kit/api-server-process.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { container, job, jobs, jsonPatchType, mergeType } from './rows/row.ts';
 
@@ -111,7 +111,7 @@ const hostile: [name: string, request: ProcessRequest][] = [
 ];
 
 beforeAll(async () => {
-  server = await ApiServerProcess.start([], ['--max-semi-space-size=8', '--expose-gc']);
+  server = await ApiServerProcess.start([], ['--max-semi-space-size=8', '--expose-gc', ...monitorFlags]);
   expect((await server.request(post(job({}, { name: 'kept' })))).status).toBe(201);
   // Warm up, so that schema compilation and JIT compilation are not measured.
   for (const [, request] of hostile) await server.request(request);
