@@ -51,8 +51,10 @@ export interface CommandLine {
   stop(): Promise<void>;
 }
 
+let preloading: Promise<void> | undefined;
+
 export async function commandLine(options: TestClusterOptions = {}): Promise<CommandLine> {
-  await loadEverything();
+  await (preloading ??= loadEverything());
   const cluster = await testCluster(options);
   const logs: Logs = new Map();
   const clientFor = ({ user, interception }: RunOptions): Client => {

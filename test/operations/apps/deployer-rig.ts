@@ -3,6 +3,7 @@ import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isActive } from '../../../api/kinds/applications/application-state.ts';
 import { Application } from '../../../api/kinds/resources.ts';
+import { progressKey } from '../../../api/server/objects/keys.ts';
 import { serviceAccountUser } from '../../../api/server/user.ts';
 import type { Client } from '../../../client/client.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
@@ -57,9 +58,16 @@ export async function deployerRig() {
         isOver = true;
       });
       result.catch(() => {});
+      let seenRevision = 0;
+      let isReleasing: boolean | undefined;
       while (!isOver) {
-        await finishRollouts(client, clock.now());
-        if ((await read(namespace)).status.releases?.some(isActive)) await clock.advance(500);
+        const { revision } = await cluster.store.get(progressKey);
+        if (revision !== seenRevision) {
+          seenRevision = revision;
+          await finishRollouts(client, clock.now());
+          isReleasing = (await read(namespace)).status.releases?.some(isActive);
+        }
+        if (isReleasing) await clock.advance(500);
         await sleep(systemClock, 2);
       }
       return result;

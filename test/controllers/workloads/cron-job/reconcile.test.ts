@@ -124,13 +124,14 @@ test('an invalid schedule and a Service job template are rejected with their fie
 });
 
 test('a batch/v1 CronJob creates batch/v1 Jobs and lists the active ones', async () => {
+  cluster.clock.jump(22 * hour);
   const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'main', image: 'v1' }] } };
   await cluster.client.create(BatchCronJob, {
     metadata: { ...key },
     spec: { schedule: '30 4 * * *', timeZone: 'Asia/Kolkata', jobTemplate: { spec: { template } } } as never,
   });
   await startController();
-  await cluster.clock.advance(24 * hour);
+  await cluster.clock.advance(2 * hour);
   const [job, ...more] = (await cluster.client.list(BatchJob, { namespace: 'default' })).items;
   expect(more).toEqual([]);
   const dueMs = Date.parse('2030-01-01T23:00:00Z');
