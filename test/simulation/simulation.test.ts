@@ -19,6 +19,7 @@ const runSeed = (seed: number) => simulator.run({ seed, steps: generateScenario(
 
 test('a seed replays exactly, whatever its process ran before', async () => {
   const [first, other, again] = [await runSeed(1), await runSeed(2), await runSeed(1)];
+  expect(first.failure ?? other.failure, 'npm run simulate -- 1-2 --shrink').toBeUndefined();
   expect(again).toEqual(first);
   expect(other.digest).not.toBe(first.digest);
 });
@@ -29,12 +30,14 @@ test('the main path of every feature succeeds', async () => {
   expect(Object.keys(counts).filter((what) => what.endsWith('failed'))).toEqual([]);
 });
 
-test.each(Array.from({ length: 20 }, (_each, index) => index + 1))(
-  'seed %i keeps the guarantees',
-  async (seed) => {
-    expect((await runSeed(seed)).failure, `npm run simulate -- ${seed} --shrink`).toBeUndefined();
-  },
-);
+async function expectGuarantees(seed: number): Promise<void> {
+  expect((await runSeed(seed)).failure, `npm run simulate -- ${seed} --shrink`).toBeUndefined();
+}
+
+const seeds = Array.from({ length: 20 }, (_each, index) => index + 1);
+// The first test checks the seeds 1 and 2.
+test.each(seeds.slice(2, 10))('seed %i keeps the guarantees', expectGuarantees);
+test.each(seeds.slice(10))('seed %i keeps the guarantees', { tags: ['release'] }, expectGuarantees);
 
 test.each(readdirSync(join(import.meta.dirname, 'scenarios')))('%s', async (file) => {
   expect((await simulator.run(scenarioIn(`scenarios/${file}`))).failure).toBeUndefined();

@@ -13,8 +13,11 @@ import { onReclaimedResources } from '../../../scheduler/core/reclaimed-resource
 import { type Decision, scheduleTask } from '../../../scheduler/core/schedule.ts';
 import { DecisionHash } from '../../../scheduler/core/snapshot/decision-hash.ts';
 import { schedulingTask } from '../../../scheduler/core/snapshot/scheduling-task.ts';
+import { sampledTests } from '../../kit/sampled-test.ts';
 import { CoreCluster, nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from '../core-cluster.ts';
 import { anyRelations } from '../related-tasks.ts';
+
+const sampled = sampledTests({ tags: ['release'] });
 
 type Step =
   | { do: 'decide'; shape: number; job: number }
@@ -171,7 +174,7 @@ function play(
 }
 
 describe('class index', () => {
-  it('makes the same decisions as the full scan, including scores and reasons', () => {
+  sampled('makes the same decisions as the full scan, including scores and reasons', 300, (numRuns) => {
     fc.assert(
       fc.property(anyScenario, (scenario) => {
         const hashes = [new DecisionHash(), new DecisionHash()];
@@ -181,7 +184,7 @@ describe('class index', () => {
         });
         expect(hashes[1]?.toString()).toBe(hashes[0]?.toString());
       }),
-      { numRuns: 300 },
+      { numRuns },
     );
   });
 

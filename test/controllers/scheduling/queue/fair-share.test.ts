@@ -3,11 +3,16 @@
  * Tests how queues share capacity, with worked examples from papers and comparable systems, and with general
  * invariants.
  */
+
+import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { describe, expect, it, test, vi } from 'vitest';
 import { allocateShares } from '../../../../controllers/scheduling/queue/fair-share.ts';
 import { Ledger, type QueueTerms } from '../../../../controllers/scheduling/queue/ledger.ts';
 import type { Applicant } from '../../../../controllers/scheduling/queue/shares.ts';
+import { sampledTests } from '../../../kit/sampled-test.ts';
+
+const sampled = sampledTests({ tags: ['release'] });
 
 const queue = (name: string, terms: Partial<QueueTerms> = {}): QueueTerms => ({
   name,
@@ -283,43 +288,48 @@ const world = fc.record({
 /** The iteration at which some queues change their guarantees and limits. */
 const changeAt = 20;
 
-test('no limit is exceeded while jobs arrive, and every queue eventually gets its fair share', () => {
-  fc.assert(
-    fc.property(world, ({ queues: all, jobs: drafts, ends }) => {
-      let queues = all.map(({ first }, index) => queue(`q${index}`, first));
-      const states = drafts.map(({ queue: at, ...draft }, index) => ({
-        ...job(`j${index}`, `q${at % queues.length}`, draft),
-        from: draft.from,
-        minMember: Math.min(draft.minMember, Math.max(1, draft.wanted)),
-      }));
-      let changes = 0;
-      for (let turn = 0; turn < 60; turn++) {
-        const jobs = states.filter(({ from }) => from <= turn);
-        if (turn === changeAt)
-          queues = all.map(({ first, later }, index) => queue(`q${index}`, later ?? first));
-        const had = structuredClone(jobs);
-        const { tasks, reserved, ledger } = allocateShares({ queues, jobs });
-        changes = 0;
-        for (const one of jobs) {
-          const next = tasks.get(one.uid) ?? 0;
-          changes += Number(next !== one.tasks) + Number(one.held > next);
-          one.tasks = next;
-          one.reserved = reserved.get(one.uid) ?? 0;
-          one.held = Math.max(next, one.held);
+sampled(
+  'no limit is exceeded while jobs arrive, and every queue eventually gets its fair share',
+  500,
+  (numRuns) => {
+    fc.assert(
+      fc.property(world, ({ queues: all, jobs: drafts, ends }) => {
+        let queues = all.map(({ first }, index) => queue(`q${index}`, first));
+        const states = drafts.map(({ queue: at, ...draft }, index) => ({
+          ...job(`j${index}`, `q${at % queues.length}`, draft),
+          from: draft.from,
+          minMember: Math.min(draft.minMember, Math.max(1, draft.wanted)),
+        }));
+        let changes = 0;
+        for (let turn = 0; turn < 60; turn++) {
+          const jobs = states.filter(({ from }) => from <= turn);
+          if (turn === changeAt)
+            queues = all.map(({ first, later }, index) => queue(`q${index}`, later ?? first));
+          const had = jobs.map((one) => ({ ...one }));
+          const { tasks, reserved, ledger } = allocateShares({ queues, jobs });
+          changes = 0;
+          for (const one of jobs) {
+            const next = tasks.get(one.uid) ?? 0;
+            changes += Number(next !== one.tasks) + Number(one.held > next);
+            one.tasks = next;
+            one.reserved = reserved.get(one.uid) ?? 0;
+            one.held = Math.max(next, one.held);
+          }
+          // These checks run in every turn, and assert() costs far less than expect().
+          expectWithin(queues, jobs, had);
+          for (const one of queues) assert.deepEqual(ledger.usedBy(one), usedBy(one, jobs));
+          for (const one of jobs) {
+            one.held = Math.max(one.tasks, one.held - (ends.next().value ?? 1));
+            assert(one.tasks === 0 || one.tasks >= one.minMember, 'a gang is incomplete');
+          }
         }
-        expectWithin(queues, jobs, had);
-        for (const one of queues) expect(ledger.usedBy(one)).toEqual(usedBy(one, jobs));
-        for (const one of jobs) {
-          one.held = Math.max(one.tasks, one.held - (ends.next().value ?? 1));
-          expect(one.tasks === 0 || one.tasks >= one.minMember).toBe(true);
-        }
-      }
-      expect(changes).toBe(0);
-      expectFair(queues, states);
-    }),
-    { numRuns: 500 },
-  );
-});
+        expect(changes).toBe(0);
+        expectFair(queues, states);
+      }),
+      { numRuns },
+    );
+  },
+);
 
 function usedBy({ name }: QueueTerms, jobs: readonly Applicant[]): Record<string, number> {
   const used: Record<string, number> = {};
@@ -350,11 +360,11 @@ function expectWithin(
     for (const one of queues) {
       const used = usedBy(one, jobs)[resource] ?? 0;
       const most = one.limit[resource] ?? Number.POSITIVE_INFINITY;
-      expect(used).toBeLessThanOrEqual(Math.max(most, usedBy(one, had)[resource] ?? 0));
+      assert(used <= Math.max(most, usedBy(one, had)[resource] ?? 0), 'a queue exceeds its limit');
       all += used;
       shared += one.guaranteed[resource] ?? 0;
     }
-    expect(all).toBeLessThanOrEqual(Math.max(shared, before));
+    assert(all <= Math.max(shared, before), 'the queues exceed the shared capacity');
   }
 }
 

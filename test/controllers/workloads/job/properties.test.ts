@@ -11,8 +11,11 @@ import { disconnectedCondition, isServing, isTerminal } from '../../../../api/ki
 import { conditionOf, isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { targetNodeOf } from '../../../../controllers/workloads/job/node-fit.ts';
 import { updateLimits } from '../../../../controllers/workloads/job/plan-service.ts';
+import { sampledTests } from '../../../kit/sampled-test.ts';
 import { nodeOf } from './transcript.ts';
 import { newJob, type Snapshot, templateOf, World } from './world.ts';
+
+const sampled = sampledTests({ tags: ['release'] });
 
 type Step =
   | { type: 'report'; pick: number; phase: 'Running' | 'Failed' | 'Succeeded' | 'Unknown'; ready: boolean }
@@ -166,24 +169,28 @@ function batch(): World {
   return new World(newJob({ type: 'Batch', completions: 4, parallelism: 2, backoffLimit: 1_000_000 }));
 }
 
-test('a service converges to one live task of the current template per index after any history', () => {
-  fc.assert(
-    fc.property(steps, update, (history, limits) => {
-      const world = service(limits);
-      play(world, history, () => {});
-      heal(world);
-      const { replicas = 1 } = world.job.spec;
-      const indexes = world.live.map(({ spec }) => spec.index ?? -1).sort((left, right) => left - right);
-      expect(indexes).toEqual([...Array(replicas).keys()]);
-      expect(world.tasks.size).toBe(replicas);
-      expect(world.job.status.updatedReplicas).toBe(replicas);
-      expect(world.job.status.readyReplicas).toBe(replicas);
-    }),
-    { numRuns: 300 },
-  );
-});
+sampled(
+  'a service converges to one live task of the current template per index after any history',
+  300,
+  (numRuns) => {
+    fc.assert(
+      fc.property(steps, update, (history, limits) => {
+        const world = service(limits);
+        play(world, history, () => {});
+        heal(world);
+        const { replicas = 1 } = world.job.spec;
+        const indexes = world.live.map(({ spec }) => spec.index ?? -1).sort((left, right) => left - right);
+        expect(indexes).toEqual([...Array(replicas).keys()]);
+        expect(world.tasks.size).toBe(replicas);
+        expect(world.job.status.updatedReplicas).toBe(replicas);
+        expect(world.job.status.readyReplicas).toBe(replicas);
+      }),
+      { numRuns },
+    );
+  },
+);
 
-test('a move never deletes the last serving task of an index', () => {
+sampled('a move never deletes the last serving task of an index', 300, (numRuns) => {
   fc.assert(
     fc.property(steps, update, (history, limits) => {
       const world = service(limits);
@@ -200,11 +207,11 @@ test('a move never deletes the last serving task of an index', () => {
         written = journal.length;
       });
     }),
-    { numRuns: 300 },
+    { numRuns },
   );
 });
 
-test('a PerNode job converges to one live task on every node after any history', () => {
+sampled('a PerNode job converges to one live task on every node after any history', 300, (numRuns) => {
   const states = fc.array(fc.nat(9), { minLength: 5, maxLength: 5 });
   const change = fc.record({ type: fc.constant('nodes' as const), states });
   const anySteps = fc.array(fc.oneof({ weight: 4, arbitrary: step }, { weight: 1, arbitrary: change }), {
@@ -221,11 +228,11 @@ test('a PerNode job converges to one live task on every node after any history',
       expect(world.tasks.size).toBe(4);
       expect(world.job.status).toMatchObject({ nodes: 4, updatedReplicas: 4, readyReplicas: 4 });
     }),
-    { numRuns: 300 },
+    { numRuns },
   );
 });
 
-test('a canary rollout changes only the canaries until it is promoted', () => {
+sampled('a canary rollout changes only the canaries until it is promoted', 300, (numRuns) => {
   const held = steps.map((history) => history.filter(({ type }) => type !== 'template'));
   fc.assert(
     fc.property(held, update, fc.integer({ min: 1, max: 3 }), (history, limits, canary) => {
@@ -246,11 +253,11 @@ test('a canary rollout changes only the canaries until it is promoted', () => {
       heal(world);
       expect(world.job.status).toMatchObject({ readyReplicas: replicas, updatedReplicas: replicas });
     }),
-    { numRuns: 300 },
+    { numRuns },
   );
 });
 
-test('a batch job runs every index to success exactly once after any history', () => {
+sampled('a batch job runs every index to success exactly once after any history', 300, (numRuns) => {
   fc.assert(
     fc.property(steps, (history) => {
       const world = batch();
@@ -260,34 +267,38 @@ test('a batch job runs every index to success exactly once after any history', (
       expect(world.job.status.completedIndexes).toBe('0-3');
       expect(world.live).toEqual([]);
     }),
-    { numRuns: 300 },
+    { numRuns },
   );
 });
 
-test('an AtMostOnce job never creates a task while another of its index may be running, and never reuses an attempt number', () => {
-  fc.assert(
-    fc.property(steps, (history) => {
-      const world = new World(newJob({ type: 'Service', replicas: 4, runPolicy: 'AtMostOnce' }));
-      const attempts = new Map<number, number>();
-      play(world, history, (before, { tasks }) => {
-        for (const { metadata, spec } of tasks.values()) {
-          if (before.tasks.get(metadata.name)?.metadata.uid === metadata.uid) continue;
-          const { index = -1, attempt = -1 } = spec;
-          expect(attempt).toBeGreaterThan(attempts.get(index) ?? -1);
-          attempts.set(index, attempt);
-          const others = [...before.tasks.values()].filter(
-            (other) =>
-              other.spec.index === index &&
-              !isTerminal(other.status.phase) &&
-              !(other.status.phase === 'Unknown' && other.metadata.deletionTimestamp),
-          );
-          expect(others).toEqual([]);
-        }
-      });
-    }),
-    { numRuns: 300 },
-  );
-});
+sampled(
+  'an AtMostOnce job never creates a task while another of its index may be running, and never reuses an attempt number',
+  300,
+  (numRuns) => {
+    fc.assert(
+      fc.property(steps, (history) => {
+        const world = new World(newJob({ type: 'Service', replicas: 4, runPolicy: 'AtMostOnce' }));
+        const attempts = new Map<number, number>();
+        play(world, history, (before, { tasks }) => {
+          for (const { metadata, spec } of tasks.values()) {
+            if (before.tasks.get(metadata.name)?.metadata.uid === metadata.uid) continue;
+            const { index = -1, attempt = -1 } = spec;
+            expect(attempt).toBeGreaterThan(attempts.get(index) ?? -1);
+            attempts.set(index, attempt);
+            const others = [...before.tasks.values()].filter(
+              (other) =>
+                other.spec.index === index &&
+                !isTerminal(other.status.phase) &&
+                !(other.status.phase === 'Unknown' && other.metadata.deletionTimestamp),
+            );
+            expect(others).toEqual([]);
+          }
+        });
+      }),
+      { numRuns },
+    );
+  },
+);
 
 test('a reconcile adds a second live task to an index only to surge', () => {
   fc.assert(
@@ -314,7 +325,7 @@ test('a reconcile adds a second live task to an index only to surge', () => {
   );
 });
 
-test("a reconcile never raises a batch job's live tasks above its parallelism", () => {
+sampled("a reconcile never raises a batch job's live tasks above its parallelism", 200, (numRuns) => {
   fc.assert(
     fc.property(steps, (history) => {
       play(batch(), history, (before, after) => {
@@ -322,30 +333,34 @@ test("a reconcile never raises a batch job's live tasks above its parallelism", 
         expect(after.live.length).toBeLessThanOrEqual(allowed);
       });
     }),
-    { numRuns: 200 },
+    { numRuns },
   );
 });
 
-test('a queued job never has more tasks than its queue accounts for, however its admission changes', () => {
-  const turn = fc.record({ step, admitted: fc.option(fc.nat(6)) });
-  fc.assert(
-    fc.property(fc.array(turn, { maxLength: 80 }), update, fc.boolean(), (history, limits, isService) => {
-      const world = isService ? service(limits) : batch();
-      world.apply((spec) => ({ ...spec, queue: 'q' }));
-      const views: Snapshot[] = [world.tasks];
-      for (const { step: next, admitted } of history) {
-        if (admitted !== null) world.admit(admitted);
-        takeStep(world, next, views);
-        if (views.at(-1) !== world.tasks) views.push(world.tasks);
-        const unended = [...world.tasks.values()].filter(
-          ({ status }) => !isTerminal(status.phase) && status.phase !== 'Unknown',
-        );
-        expect(unended.length).toBeLessThanOrEqual(world.job.status.admission?.held ?? 0);
-      }
-    }),
-    { numRuns: 500 },
-  );
-});
+sampled(
+  'a queued job never has more tasks than its queue accounts for, however its admission changes',
+  500,
+  (numRuns) => {
+    const turn = fc.record({ step, admitted: fc.option(fc.nat(6)) });
+    fc.assert(
+      fc.property(fc.array(turn, { maxLength: 80 }), update, fc.boolean(), (history, limits, isService) => {
+        const world = isService ? service(limits) : batch();
+        world.apply((spec) => ({ ...spec, queue: 'q' }));
+        const views: Snapshot[] = [world.tasks];
+        for (const { step: next, admitted } of history) {
+          if (admitted !== null) world.admit(admitted);
+          takeStep(world, next, views);
+          if (views.at(-1) !== world.tasks) views.push(world.tasks);
+          const unended = [...world.tasks.values()].filter(
+            ({ status }) => !isTerminal(status.phase) && status.phase !== 'Unknown',
+          );
+          expect(unended.length).toBeLessThanOrEqual(world.job.status.admission?.held ?? 0);
+        }
+      }),
+      { numRuns },
+    );
+  },
+);
 
 function expectAvailable(before: World, after: World): void {
   const { replicas = 1 } = after.job.spec;
@@ -355,29 +370,33 @@ function expectAvailable(before: World, after: World): void {
   expect(is.serving).toBeGreaterThanOrEqual(Math.min(was.serving, floor));
 }
 
-test('no reconcile reduces availability below what maxUnavailable allows', () => {
+sampled('no reconcile reduces availability below what maxUnavailable allows', 500, (numRuns) => {
   fc.assert(
     fc.property(steps, update, (history, limits) => play(service(limits), history, expectAvailable)),
-    { numRuns: 500 },
+    { numRuns },
   );
 });
 
-test('no reconcile violates maxUnavailable in a queue that admits all replicas but only sometimes a surge', () => {
-  const turn = fc.record({ step, more: fc.nat(2) });
-  fc.assert(
-    fc.property(fc.array(turn, { maxLength: 80 }), update, (history, limits) => {
-      const world = service(limits);
-      world.apply((spec) => ({ ...spec, queue: 'q' }));
-      for (const { step: next, more } of history) {
-        world.admit((world.job.spec.replicas ?? 1) + more);
-        play(world, [next], expectAvailable);
-      }
-    }),
-    { numRuns: 500 },
-  );
-});
+sampled(
+  'no reconcile violates maxUnavailable in a queue that admits all replicas but only sometimes a surge',
+  500,
+  (numRuns) => {
+    const turn = fc.record({ step, more: fc.nat(2) });
+    fc.assert(
+      fc.property(fc.array(turn, { maxLength: 80 }), update, (history, limits) => {
+        const world = service(limits);
+        world.apply((spec) => ({ ...spec, queue: 'q' }));
+        for (const { step: next, more } of history) {
+          world.admit((world.job.spec.replicas ?? 1) + more);
+          play(world, [next], expectAvailable);
+        }
+      }),
+      { numRuns },
+    );
+  },
+);
 
-test('reconciling an unchanged state writes nothing', () => {
+sampled('reconciling an unchanged state writes nothing', 300, (numRuns) => {
   fc.assert(
     fc.property(steps, update, fc.boolean(), (history, limits, isService) => {
       const world = isService ? service(limits) : batch();
@@ -390,23 +409,27 @@ test('reconciling an unchanged state writes nothing', () => {
       expect(journal.length).toBe(writes);
       expect(world.job.status).toEqual(job.status);
     }),
-    { numRuns: 300 },
+    { numRuns },
   );
 });
 
-test("a new task's attempt number is one above the highest existing attempt of its index", () => {
-  fc.assert(
-    fc.property(steps, update, (history, limits) => {
-      const world = service(limits);
-      play(world, history, (before, after) => {
-        const made = [...after.tasks.values()].filter(({ metadata }) => !before.tasks.has(metadata.name));
-        for (const { spec } of made) {
-          const earlier = [...before.tasks.values()].filter((task) => task.spec.index === spec.index);
-          const highest = Math.max(-1, ...earlier.map((task) => task.spec.attempt ?? 0));
-          expect(spec.attempt).toBe(highest + 1);
-        }
-      });
-    }),
-    { numRuns: 200 },
-  );
-});
+sampled(
+  "a new task's attempt number is one above the highest existing attempt of its index",
+  200,
+  (numRuns) => {
+    fc.assert(
+      fc.property(steps, update, (history, limits) => {
+        const world = service(limits);
+        play(world, history, (before, after) => {
+          const made = [...after.tasks.values()].filter(({ metadata }) => !before.tasks.has(metadata.name));
+          for (const { spec } of made) {
+            const earlier = [...before.tasks.values()].filter((task) => task.spec.index === spec.index);
+            const highest = Math.max(-1, ...earlier.map((task) => task.spec.attempt ?? 0));
+            expect(spec.attempt).toBe(highest + 1);
+          }
+        });
+      }),
+      { numRuns },
+    );
+  },
+);
