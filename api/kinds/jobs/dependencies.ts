@@ -18,8 +18,6 @@ import {
  * waiting job, so a long chain would otherwise take quadratic time.
  */
 const maxFollowed = 200;
-/** The most missing jobs that get a "did you mean", because each suggestion compares the names of all jobs. */
-const maxSuggestions = 5;
 
 type Dependency = NonNullable<Job['spec']['after']>[number];
 type Awaited = NonNullable<Dependency['condition']>;
@@ -49,16 +47,15 @@ export function awaitsRelease({ metadata, spec, status }: Job): boolean {
 }
 
 /**
- * Returns the job's unmet dependencies, those that need action first. `jobNames` lists the candidates to
- * suggest for a job that does not exist.
+ * Returns the first dependency that needs action, or else all that the job waits for. `jobNames` lists the
+ * candidates to suggest for a job that does not exist.
  */
 export function unmetDependencies(
   job: Job,
   jobNamed: JobLookup,
   jobNames: () => readonly string[] = () => [],
 ): UnmetDependency[] {
-  const visited = new Set<string>();
-  let missing = 0;
+  const follows = searchLimiter();
   const path = new Set([job.metadata.name]);
   const visit = ({ job: name, condition }: Dependency): UnmetDependency | undefined => {
     if (path.has(name)) {
@@ -67,45 +64,44 @@ export function unmetDependencies(
     }
     const other = jobNamed(name);
     if (!other) {
-      const candidates = ++missing > maxSuggestions ? [] : jobNames().filter((one) => !path.has(one));
+      const candidates = jobNames().filter((one) => !path.has(one));
       const message = `Dependency ${notFoundText(name, candidates)}.`;
       return { job: name, reason: 'DependencyNotFound', message };
     }
-    if (isKnownToWait(other) && !visited.has(name) && visited.size < maxFollowed) {
-      visited.add(name);
+    if (follows(other)) {
       path.add(name);
-      const indirect = firstObstacle(other);
+      const indirect = unmetOf(other).find(needsAction);
       path.delete(name);
       if (indirect) return indirect;
     }
     const unmet = check(other, condition ?? (other.spec.type === 'Batch' ? 'Complete' : 'Ready'));
     return unmet && { job: name, ...unmet };
   };
-  const firstObstacle = ({ spec }: Job): UnmetDependency | undefined => {
+  const unmetOf = ({ spec }: Job): UnmetDependency[] => {
+    const waits: UnmetDependency[] = [];
     for (const dependency of spec.after ?? []) {
       const unmet = visit(dependency);
-      if (unmet && needsAction(unmet)) return unmet;
+      if (unmet && needsAction(unmet)) return [unmet];
+      if (unmet) waits.push(unmet);
     }
-    return undefined;
+    return waits;
   };
-  const all = (job.spec.after ?? []).flatMap((dependency) => visit(dependency) ?? []);
-  return [...all.filter(needsAction), ...all.filter((one) => !needsAction(one))];
+  return unmetOf(job);
 }
 
-/** Reads the jobs that `unmetDependencies` will look up. */
+/** Reads the jobs that `unmetDependencies` will look up, by following them in its order and up to its limit. */
 export async function readDependencies(
   job: Job,
   read: (name: string) => Promise<Job | undefined>,
 ): Promise<JobLookup> {
   const jobs = new Map<string, Job | undefined>();
-  const visit = async ({ job: name }: Dependency): Promise<void> => {
-    if (jobs.has(name)) return;
-    jobs.set(name, undefined);
-    const other = await read(name);
-    jobs.set(name, other);
-    if (other && isKnownToWait(other)) await Promise.all((other.spec.after ?? []).map(visit));
+  const follows = searchLimiter();
+  const visit = async ({ spec }: Job): Promise<void> => {
+    const names = (spec.after ?? []).map((dependency) => dependency.job);
+    await Promise.all(names.map(async (name) => jobs.has(name) || jobs.set(name, await read(name))));
+    for (const other of names.map((name) => jobs.get(name))) if (other && follows(other)) await visit(other);
   };
-  await Promise.all((job.spec.after ?? []).map(visit));
+  await visit(job);
   return (name) => jobs.get(name);
 }
 
@@ -126,9 +122,14 @@ function needsAction({ reason }: UnmetDependency): boolean {
   return reason !== waitingForDependency;
 }
 
-function isKnownToWait(job: Job): boolean {
-  const wait = dependencyWait(job);
-  return wait !== undefined && wait.observedGeneration === job.metadata.generation;
+/** Returns a function that decides whether a search follows a job: once, and only if the job is known to wait. */
+function searchLimiter(): (job: Job) => boolean {
+  const followed = new Set<string>();
+  return (job) => {
+    const [wait, { name, generation }] = [dependencyWait(job), job.metadata];
+    if (!wait || wait.observedGeneration !== generation || followed.has(name)) return false;
+    return followed.add(name).size <= maxFollowed;
+  };
 }
 
 const verbs: Readonly<Record<Awaited, string>> = {
