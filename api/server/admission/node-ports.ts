@@ -14,6 +14,7 @@ import {
 import type { Service, ServicePort } from '../../kinds/services/service.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Call } from '../call.ts';
+import { indexBy } from '../watch/cache-index.ts';
 
 type Backend = Call['backend'];
 type Spec = Service['spec'];
@@ -36,13 +37,8 @@ export function withNodePorts(backend: Backend, spec: Spec, before: Spec | undef
   const wanted = withPortsBefore(spec.ports ?? [], before?.ports ?? []);
   const { healthCheckNodePort: health = 0, ...rest } = spec;
   const kept = health || before?.healthCheckNodePort || 0;
-  // Finding free node ports requires a scan of all other Services. Create the generator lazily, so that the
-  // scan happens only if a port must be allocated.
-  let free: Generator<number, undefined> | undefined;
-  const nextFree = (): number | undefined => {
-    free ??= freePorts(backend, [...wanted, { nodePort: kept }]);
-    return free.next().value;
-  };
+  const free = freePorts(backend, new Set(nodePortsOf({ ports: wanted, healthCheckNodePort: kept })));
+  const nextFree = (): number | undefined => free.next().value;
   return {
     ...rest,
     ...(hasHealthPort(spec) ? { healthCheckNodePort: kept || nextFree() } : {}),
@@ -82,32 +78,22 @@ function portBefore(
   return same?.nodePort;
 }
 
+const nodePortsOf = ({ ports = [], healthCheckNodePort }: Partial<Spec>): string[] =>
+  [healthCheckNodePort, ...ports.map(({ nodePort }) => nodePort)].filter(Boolean).map(String);
+
+const servicesByNodePort = indexBy((service) => nodePortsOf(service.parse<Service>().spec));
+
 /**
  * Yields the node ports that no cached Service uses. Starts at a random port, so that concurrent API servers
  * rarely choose the same one.
  */
-function* freePorts(
-  { cache, kinds, random }: Backend,
-  own: readonly Pick<ServicePort, 'nodePort'>[],
-): Generator<number, undefined> {
-  const kind = kinds.byPlural('', 'v1', names.Service.plural)?.kind;
-  const services = kind ? [...cache.kind(names.Service).list()] : [];
-  const external = services.filter((each) => kind && each.field(kind, 'spec.type') !== 'ClusterIP');
-  const specs = external.map((each) => each.parse().spec as Spec);
-  const taken = new Set(
-    [
-      ...specs.flatMap(({ ports = [], healthCheckNodePort }) => [
-        ...ports,
-        { nodePort: healthCheckNodePort },
-      ]),
-      ...own,
-    ].map(({ nodePort }) => nodePort),
-  );
+function* freePorts({ cache, random }: Backend, own: ReadonlySet<string>): Generator<number, undefined> {
+  const services = cache.kind(names.Service);
   const count = lastNodePort - firstNodePort + 1;
   const start = Math.floor(random.next() * count);
   for (let step = 0; step < count; step++) {
     const port = firstNodePort + ((start + step) % count);
-    if (!taken.has(port)) yield port;
+    if (!own.has(`${port}`) && servicesByNodePort(services, `${port}`).length === 0) yield port;
   }
   throw new ApiError(
     'InsufficientStorage',

@@ -52,9 +52,10 @@ export function admitSecretUse({ user, served, backend }: Call, object: AnyObjec
   if (!find || user.name === componentNames.controllers) return;
   const uses = find(object, { kind, cache: backend.cache });
   const before = old && uses.length > 0 ? find(old, { kind, cache: backend.cache }) : [];
+  const known = new Set(before.map(({ name, url }) => JSON.stringify([name, url])));
   const { namespace = systemNamespace, name: objectName } = object.metadata;
   for (const { name, field, url } of uses) {
-    if (before.some((use) => use.name === name && use.url === url)) continue;
+    if (known.has(JSON.stringify([name, url]))) continue;
     const attributes = { user, verb: 'get', group: '', resource: 'secrets', namespace, name } as const;
     if (authorize(attributes, backend.grants).allowed) continue;
     throw forbiddenWrite(served.kind, objectName, {

@@ -95,8 +95,7 @@ export function admitService(call: Call, object: AnyObject, old?: AnyObject): vo
  */
 const maxAddresses = 2 ** 32;
 
-/** A dual-stack Service has two addresses, in either order of IP families. */
-const servicesByAddress = [0, 1].map((at) => indexBy((service) => service.fact(addressesOf)[at]));
+const servicesByAddress = indexBy((service) => service.fact(addressesOf));
 
 /**
  * Returns a cluster IP that no cached Service uses. The search starts at a random address, so that concurrent
@@ -114,7 +113,7 @@ export function freeAddress({ cache, random }: Call['backend'], range: AddressRa
   const start = Math.floor(random.next() * usable);
   for (let step = 0; step < usable; step++) {
     const address = addressText(range.base + 1n + BigInt((start + step) % usable));
-    if (servicesByAddress.every((index) => index(services, address).length === 0)) return address;
+    if (servicesByAddress(services, address).length === 0) return address;
   }
   throw new ApiError(
     'InsufficientStorage',

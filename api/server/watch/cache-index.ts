@@ -2,19 +2,24 @@
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { KindCache } from './kind-cache.ts';
 
+/** A single value needs no list, which saves memory in the indexes of tasks. */
+type Values = string | readonly string[] | undefined;
+
+const listOf = (values: Values = []): readonly string[] => (typeof values === 'string' ? [values] : values);
+
 interface Entries {
   /** The value of the cache's change counter that the entries reflect. */
   changes: number;
   /** The keys of objects, across all namespaces. */
   keysByValue: Map<string, Set<string>>;
-  valueByKey: Map<string, string>;
+  valueByKey: Map<string, Values>;
 }
 
-/** Returns the objects whose indexed value is `value`, in key order. */
+/** Returns the objects whose indexed values include `value`, in key order. */
 export type Index = (cache: KindCache, value: string) => CachedObject[];
 
-/** Creates an index of the value that `read` returns. Objects without a value are left out. */
-export function indexBy(read: (object: CachedObject) => string | undefined): Index {
+/** Creates an index of the values that `read` returns. Objects without a value are left out. */
+export function indexBy(read: (object: CachedObject) => Values): Index {
   const byCache = new WeakMap<KindCache, Entries>();
   return (cache, value) => {
     const known = byCache.get(cache);
@@ -31,16 +36,15 @@ export function indexBy(read: (object: CachedObject) => string | undefined): Ind
   };
 }
 
-function setValue({ keysByValue, valueByKey }: Entries, key: string, value: string | undefined): void {
+function setValue({ keysByValue, valueByKey }: Entries, key: string, values: Values): void {
   const before = valueByKey.get(key);
-  if (before === value) return;
-  if (before !== undefined) {
-    const keys = keysByValue.get(before)!;
-    keys.delete(key);
-    if (keys.size === 0) keysByValue.delete(before);
-    valueByKey.delete(key);
+  if (before === values) return;
+  for (const value of listOf(before)) {
+    const keys = keysByValue.get(value);
+    if (keys?.delete(key) && keys.size === 0) keysByValue.delete(value);
   }
-  if (value === undefined) return;
-  valueByKey.set(key, value);
-  keysByValue.set(value, (keysByValue.get(value) ?? new Set<string>()).add(key));
+  if (values === undefined) valueByKey.delete(key);
+  else valueByKey.set(key, values);
+  for (const value of listOf(values))
+    keysByValue.set(value, (keysByValue.get(value) ?? new Set<string>()).add(key));
 }

@@ -62,12 +62,17 @@ export interface GatewayDecision {
   summary: Summary;
 }
 
-export function decideGateway(gateway: Gateway, world: GatewayClusterState): GatewayDecision {
+/** `routes` may leave out those that do not name the Gateway. */
+export function decideGateway(
+  gateway: Gateway,
+  world: GatewayClusterState,
+  routes: readonly Route[] = routesIn(world),
+): GatewayDecision {
   const listeners = validateListeners(gateway, world);
   const builder = new GatewayRoutesBuilder(listeners, world);
   const withinLimit = entryLimiter();
-  const attachments = routesIn(world)
-    .sort((left, right) => byAge(left.object, right.object))
+  const attachments = routes
+    .toSorted((left, right) => byAge(left.object, right.object))
     .flatMap((route) => withinLimit(attachmentsOf(route, { gateway, listeners, labels: world.labels })));
   builder.findKindConflicts(attachments);
   for (const attachment of attachments) builder.add(attachment);

@@ -36,9 +36,10 @@ import { controller, type ReconcileContext, type Result } from '../../../client/
 import { byLabel } from '../../../client/object-cache.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { FairTurns } from '../../../lib/fair-turns.ts';
-import { groupBy } from '../../../lib/group-by.ts';
+import { addToGroup, groupBy } from '../../../lib/group-by.ts';
 import { nextTurn } from '../../../lib/in-turns.ts';
 import { ignoringChanges, isApiRejection } from '../../toolkit/ignoring-changes.ts';
+import { labelIndex, labelKeysOf, possiblySelected } from '../../toolkit/label-index.ts';
 import { changesListeningPorts, closedPortProblem } from '../ingress/closed-ports.ts';
 import { ensureMetricsToken, metricsSecretKey } from '../ingress/metrics-token.ts';
 import type { Problem } from '../ingress/routes.ts';
@@ -90,6 +91,7 @@ export const gatewayController = (turns?: FairTurns) =>
       cache(Gateway).list().some(lacksResources) ? allGatewaysKey : [],
     )
     .index(EndpointSlice, 'service-name', byLabel(serviceNameLabel))
+    .index(Task, labelIndex, labelKeysOf)
     .options({ name: 'gateway', concurrency: 1, gatherMs: 100 })
     .reconcileKey((_key, context) => reconcileAll(context, turns));
 
@@ -108,10 +110,18 @@ async function reconcileAll(context: Context, turns: FairTurns | undefined): Pro
   for (const each of world.classes)
     if (each.spec.controllerName === controllerName)
       await writeStatus(GatewayClass, each, { status: classStatus(each, clock.now()), context });
+  const routes = new Map<string, Route[]>();
+  for (const route of routesIn(world)) {
+    const { metadata, spec } = route.object;
+    const parents = spec.parentRefs?.map(
+      ({ namespace = metadata.namespace, name }) => `${namespace}/${name}`,
+    );
+    for (const parent of new Set(parents)) addToGroup(routes, parent, route);
+  }
   const decisions: GatewayDecision[] = [];
   for (const gateway of servedGateways(world)) {
     await (turns?.take(gateway.metadata.namespace ?? '') ?? nextTurn());
-    decisions.push(decideGateway(gateway, world));
+    decisions.push(decideGateway(gateway, world, routes.get(keyOf(gateway)) ?? []));
   }
   if (decisions.length > 0) await ensureMetricsToken(context);
   let isRefused = false;
@@ -306,9 +316,7 @@ function reachOf(decision: GatewayDecision, { cache }: Context): GatewayReachabi
           },
     };
   }
-  const tasks = cache(Task)
-    .list(namespace)
-    .filter(({ metadata }) => metadata.labels?.[jobNameLabel] === name);
+  const tasks = possiblySelected(cache(Task), namespace, { [jobNameLabel]: name });
   if (tasks.some(({ status }) => isConditionTrue(status.conditions, 'Ready'))) return { addresses };
   const { phase, conditions = [] } = cache(Job).get(`${namespace}/${name}`)?.status ?? {};
   if (phase === 'Queued') {

@@ -62,12 +62,11 @@ export function partOfFamily(pool: AddressPool, family: Family): AddressPool {
   return pool.filter((range) => rangeFamily(range) === family);
 }
 
-/** Returns the first free address in the pool, or undefined if the pool is exhausted. */
-export function freeAddress(pool: AddressPool, taken: ReadonlySet<string>): string | undefined {
+/** Yields the pool's free addresses in order. `taken` may grow meanwhile. */
+export function* freeAddresses(pool: AddressPool, taken: ReadonlySet<string>): Generator<string, undefined> {
   for (const { base, size } of pool)
     for (let step = 0n; step < size; step++) {
       const address = addressText(base + step);
-      if (!taken.has(address)) return address;
+      if (!taken.has(address)) yield address;
     }
-  return undefined;
 }

@@ -20,6 +20,7 @@ import {
   sharesAddresses,
 } from '../../../api/kinds/services/load-balancer.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
+import { addToGroup } from '../../../lib/group-by.ts';
 import {
   type AddressRange,
   canonicalAddress,
@@ -30,7 +31,7 @@ import {
 } from '../../../lib/ip-address.ts';
 import { sha256Hex } from '../../../lib/sha256.ts';
 import { byAge } from '../../toolkit/by-age.ts';
-import { type AddressPool, freeAddress, isInPool, partOfFamily } from './address-pool.ts';
+import { type AddressPool, freeAddresses, isInPool, partOfFamily } from './address-pool.ts';
 import { requestedAddress, sharingKey, sharingProblem } from './sharing.ts';
 
 /** A live node that is eligible to announce load balancer addresses. */
@@ -76,8 +77,11 @@ interface Outcome {
 interface Ledger {
   pool: AddressPool;
   taken: Set<string>;
-  /** The allocations that this reconcile has decided so far. */
-  allocations: Allocation[];
+  free: Record<Family, Iterator<string, undefined>>;
+  /** The allocations that this reconcile has decided so far, by address. */
+  allocations: Map<string, Allocation>;
+  /** Those whose holder has a sharing key, by namespace and key. */
+  shareable: Map<string, Allocation[]>;
 }
 
 export function decideBalancing(view: BalancerView): BalancerStep[] {
@@ -85,7 +89,12 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
   // address until the controller releases the address.
   const had = view.services.flatMap((each) => [...balancedAddresses(each), ...allocatedAddresses(each)]);
   const taken = new Set([...view.nodeAddresses.map(canonicalAddress), ...had]);
-  const ledger: Ledger = { pool: view.pool ?? [], taken, allocations: [] };
+  const { pool = [] } = view;
+  const free = {
+    4: freeAddresses(partOfFamily(pool, 4), taken),
+    6: freeAddresses(partOfFamily(pool, 6), taken),
+  };
+  const ledger: Ledger = { pool, taken, free, allocations: new Map(), shareable: new Map() };
   // Decide first for the Services that hold a reservation, so that a new Service never displaces an existing one,
   // and a reservation is released before another Service takes it over.
   const turn = (each: Service): number =>
@@ -118,18 +127,18 @@ function stepsFor(service: Service, { allocation, message }: Outcome, view: Bala
 
 /** Decides which addresses the Service gets, alone or with others, and records that in the ledger. */
 function allocate(service: Service, ledger: Ledger): Outcome {
-  const { allocations, taken } = ledger;
-  const using = (address: string): Allocation | undefined =>
-    allocations.find(({ addresses }) => addresses.includes(address));
+  const { allocations, shareable, taken } = ledger;
+  const using = (address: string): Allocation | undefined => allocations.get(address);
   const mayJoin = (each: Allocation | undefined): boolean =>
     each !== undefined && sharingProblem(service, each.services) === undefined;
   const requested = requestedAddress(service);
   const before = allocatedAddresses(service);
   const own = before.filter((address) => !using(address));
-  const isFreeToMove = own.length === 0 && sharingKey(service) !== undefined;
+  const group = sharingKey(service) && `${service.metadata.namespace}/${sharingKey(service)}`;
+  const others = group && own.length === 0 ? shareable.get(group) : undefined;
   const allocation = requested
     ? using(requested)
-    : [...before.map(using), ...(isFreeToMove ? allocations : [])].find(mayJoin);
+    : (before.map(using).find(mayJoin) ?? others?.find(mayJoin));
   if (allocation) {
     const problem = sharingProblem(service, allocation.services);
     if (problem) return { message: `spec.loadBalancerIP: ${requested} ${problem}` };
@@ -139,8 +148,11 @@ function allocate(service: Service, ledger: Ledger): Outcome {
   const { addresses, message } = addressesFor(service, own, ledger);
   if (addresses.length === 0) return { message };
   const fresh: Allocation = { addresses, services: [service] };
-  for (const address of addresses) taken.add(address);
-  allocations.push(fresh);
+  for (const address of addresses) {
+    taken.add(address);
+    allocations.set(address, fresh);
+  }
+  if (group) addToGroup(shareable, group, fresh);
   return { allocation: fresh, message };
 }
 
@@ -186,7 +198,7 @@ function isOurs(service: Service): boolean {
 function addressesFor(
   service: Service,
   held: readonly string[],
-  { pool, taken }: Ledger,
+  { pool, taken, free }: Ledger,
 ): { addresses: string[]; message?: string } {
   const { ipFamilies = ['IPv4'], ipFamilyPolicy } = service.spec;
   const families = ipFamilies.map((name): Family => (name === 'IPv6' ? 6 : 4));
@@ -200,7 +212,7 @@ function addressesFor(
   const found = new Map(own.map((address) => [familyOf(address), address]));
   if (requested) found.set(familyOf(requested), requested);
   for (const family of families.filter((each) => !found.has(each))) {
-    const address = freeAddress(partOfFamily(pool, family), taken);
+    const address = free[family].next().value;
     if (address) found.set(family, address);
   }
   const addresses = [...found.values()];

@@ -44,7 +44,7 @@ const pollMs = 1_000;
 export const loadBalancerController = (given?: AddressPool) => {
   const nodes = new NodeLiveness();
   /** The last warning for each pending Service, by UID. Avoids repeating the event on every reconcile. */
-  const lastWarnings = new Map<string, string>();
+  let lastWarnings = new Map<string | undefined, string>();
   const toEverything = () => [everything];
   return controller(Service)
     .when(() => false)
@@ -81,14 +81,11 @@ export const loadBalancerController = (given?: AddressPool) => {
       });
       const refused = await writeAll([...steps, ...decideExplanations(services, steps)], context);
       const problems = [...steps.filter((step) => step.type === 'wait'), ...refused];
-      for (const uid of lastWarnings.keys())
-        if (!problems.some(({ service }) => service.metadata.uid === uid)) lastWarnings.delete(uid);
-      for (const { service, message } of problems) {
-        const { uid = '' } = service.metadata;
-        if (lastWarnings.get(uid) === message) continue;
-        lastWarnings.set(uid, message);
-        context.events.record(service, { type: 'Warning', reason: 'AllocationFailed', message });
-      }
+      const warned = lastWarnings;
+      lastWarnings = new Map(problems.map(({ service, message }) => [service.metadata.uid, message]));
+      for (const { service, message } of problems)
+        if (warned.get(service.metadata.uid) !== message)
+          context.events.record(service, { type: 'Warning', reason: 'AllocationFailed', message });
       return { requeueAfterMs: pollMs };
     });
 };
