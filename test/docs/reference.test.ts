@@ -52,6 +52,11 @@ describe('a figure of limits.md', () => {
     ['7 KiB', '1.5 MiB', 'api/store/store.ts#maxValueBytes'],
     ['7 days', '10 s', 'api/server/http/listener.ts#defaultClientTimeouts.headersMs'],
     ['7', '100,000', 'Job#spec.replicas'],
+    ['7 MiB', '4 GiB', 'cluster/etcd/store-member.ts#~quota-backend-bytes'],
+    ['7', '61', 'api/kinds/workflows/workflow-state.ts#maxWorkflowNameLength'],
+    ['7777', '30000', 'api/kinds/services/node-ports.ts#firstNodePort'],
+    ['7%', '80%', 'cluster/doctor/limits.ts#nearlyFull'],
+    ['`7`', '`10.96.0.0/16`', 'api/server/reconcilers/kubernetes-service-names.ts#defaultServiceCidr'],
     ['7 s', '7 days', 'agent#keep-logs'],
     ['7 GiB', '16 MiB', 'apiserver#audit-log-maxsize,MiB'],
   ])('changes from %s to %s, the value of %s', (stale, current, source) => {
@@ -61,6 +66,7 @@ describe('a figure of limits.md', () => {
   it.each([
     '7<!--api/gone.ts#maxValueBytes-->',
     '7<!--api/store/store.ts#gone-->',
+    '7<!--api/store/store.ts#~goneWord-->',
     '7<!--Job#spec.gone-->',
     '7<!--agent#gone-->',
     '7 tasks<!--Job#spec.replicas-->',
