@@ -71,7 +71,10 @@ export const gatewayController = (turns?: FairTurns) =>
     .watches(ReferenceGrant, () => allGatewaysKey)
     .watches(Namespace, () => allGatewaysKey)
     .watches(Service, () => allGatewaysKey)
-    .watches(EndpointSlice, (_slice, { cache }) => (cache(Gateway).list().length > 0 ? allGatewaysKey : []))
+    // The empty slices of many new Services arrive one by one, and each would cause a pass over all Gateways.
+    .watches(EndpointSlice, ({ endpoints }, { cache }) =>
+      endpoints.length > 0 && cache(Gateway).size > 0 ? allGatewaysKey : [],
+    )
     .watches(
       Secret,
       () => allGatewaysKey,
@@ -80,11 +83,14 @@ export const gatewayController = (turns?: FairTurns) =>
     .watches(
       Job,
       () => allGatewaysKey,
-      ({ object }) => isOurs(object),
+      (change) =>
+        isOurs(change.object) &&
+        (change.type !== 'updated' ||
+          [change.old, change.object].some(({ status }) => status.phase === 'Queued')),
     )
     .watches(
       Task,
-      (_task, { cache }) => (cache(Gateway).list().length > 0 ? allGatewaysKey : []),
+      (_task, { cache }) => (cache(Gateway).size > 0 ? allGatewaysKey : []),
       (change) => isProxy(change.object) || changesListeningPorts(change),
     )
     .watches(ResourceQuota, (_quota, { cache }) =>

@@ -51,7 +51,9 @@ export const loadBalancerController = (given?: AddressPool) => {
     .watches(Service, toEverything, (change) =>
       [change.object, change.type === 'updated' ? change.old : undefined].some(isBalanced),
     )
-    .watches(EndpointSlice, (slice, caches) => (isBalanced(serviceOf(slice, caches)) ? [everything] : []))
+    .watches(EndpointSlice, (slice, caches) =>
+      slice.endpoints.length > 0 && isBalanced(serviceOf(slice, caches)) ? [everything] : [],
+    )
     .watches(
       Node,
       toEverything,
