@@ -6,7 +6,7 @@ import { catalogDirectory } from '../../../lib/catalog-directory.ts';
 import { readTemplateFolders } from '../../../operations/apps/templates/catalog.ts';
 import { parseTemplate } from '../../../operations/apps/templates/template.ts';
 import type { ImageContent } from '../programs/image.ts';
-import { tool, withPython } from '../programs/installed.ts';
+import { tool, withPatroni } from '../programs/installed.ts';
 
 export const valkey = tool('valkey', 'ci');
 export const seaweedfs = tool('seaweedfs', 'release');
@@ -68,7 +68,7 @@ export const images = {
   }),
 
   postgresql(): ImageContent {
-    const { paths, exclude } = withPython(...inUsrBin('patroni patronictl'));
+    const { paths, exclude } = withPatroni();
     const programs = 'initdb postgres psql'
       .split(' ')
       .concat(readdirSync(join(postgresql.path, 'bin')).filter((name) => name.startsWith('pg_')));

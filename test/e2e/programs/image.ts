@@ -1,4 +1,6 @@
 /** Builds images from the programs of this machine. They are not compressed, which would take most of a test's time. */
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
@@ -45,8 +47,10 @@ export async function writeImage(archive: string, name: string, content: ImageCo
   }
 
   await execa('tar', ['--create', '--file=layer.tar', '-C', root, '.'], { cwd });
-  const { stdout } = await execa('sha256sum', ['layer.tar'], { cwd });
-  const rootfs = { type: 'layers', diff_ids: [`sha256:${stdout.split(' ')[0]}`] };
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(join(cwd, 'layer.tar'), { highWaterMark: 2 ** 20 }))
+    hash.update(chunk);
+  const rootfs = { type: 'layers', diff_ids: [`sha256:${hash.digest('hex')}`] };
   const documents = {
     'config.json': {
       os: 'linux',

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { sleep, systemClock } from '../../../lib/clock.ts';
 import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
-import { withPython } from './installed.ts';
+import { withPatroni } from './installed.ts';
 import { IsolatedCluster } from './isolated-cluster.ts';
 
 const manifest = join(import.meta.dirname, 'patroni.yaml');
@@ -31,7 +31,7 @@ describe('Patroni', needs(program('patroni'), program('pg_lsclusters')), () => {
   it('starts a primary and two replicas', async () => {
     const [version] = readdirSync('/usr/lib/postgresql');
     const postgresql = `/usr/lib/postgresql/${version}`;
-    const { paths, exclude } = withPython('/usr/bin/patroni');
+    const { paths, exclude } = withPatroni();
     await cluster.loadImage('patroni:test', {
       paths: [...paths, postgresql, `/usr/share/postgresql/${version}`, '/usr/share/zoneinfo/UTC'],
       exclude: [...exclude, 'llvmjit*', 'bitcode'],

@@ -92,7 +92,7 @@ export class Machine {
     checkoutCommand();
     const files = ['package.json', 'dist', 'cluster/system-packages.sh', 'docs/examples', 'manifests'];
     const pack = execa({ cwd: root, buffer: { stdout: false } });
-    await pack`tar --create --mode=a+rX --exclude=dist/release --exclude=dist/types ${files}`
+    await pack`tar --create --mode=a+rX --exclude=dist/release --exclude=dist/types --exclude=*.map ${files}`
       .pipe`tar --extract --no-same-owner -C ${join(this.disk, 'opt/gantry')}`;
   }
 
