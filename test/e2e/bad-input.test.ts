@@ -3,9 +3,11 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Job, Task } from '../../api/kinds/resources.ts';
+import { Job, Task } from '../../api/kinds/resources.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { connect, type HttpClient } from '../../client/http-client.ts';
 import { isAlive, signal } from '../../cluster/host/process-identity.ts';
-import { eventually } from '../kit/eventually.ts';
+import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 function batch(name: string, container: object, spec: object = {}): string {
@@ -24,11 +26,19 @@ function batch(name: string, container: object, spec: object = {}): string {
 
 describe('bad input on a running cluster', () => {
   const cluster = new LocalCluster('bad', { alwaysStartsProgram: true });
-  beforeAll(() => cluster.up('--etcd'));
-  afterAll(() => cluster.remove());
+  let client: HttpClient;
+  beforeAll(async () => {
+    await cluster.up('--etcd', '--nodes', '2');
+    client = connect(await loadClusterConfig([cluster.environment['KUBECONFIG']!]));
+  });
+  afterAll(() => {
+    client?.close();
+    return cluster.remove();
+  });
 
   const apply = (manifest: string) => cluster.gantry(['apply', '-f', '-'], { input: manifest });
-  const task = (name: string) => cluster.json<Task>('get', 'task', name);
+  const task = (name: string) => client.get(Task, { namespace: 'default', name });
+  const deleteJob = (name: string) => client.delete(Job, { namespace: 'default', name });
 
   it.each([
     ['broken YAML', 'kind: Job\nmetadata: {name: web\n', /-?:\d+:\d+/],
@@ -60,21 +70,19 @@ describe('bad input on a running cluster', () => {
       /__proto__/,
     ],
   ])('%s is rejected with its location, and nothing is stored', async (_what, manifest, message) => {
-    const before = (await cluster.succeed('get', 'jobs', '-o', 'name')).stdout;
     const { exitCode, stderr } = await apply(manifest);
     expect(exitCode).not.toBe(0);
     expect(stderr).toMatch(message);
-    expect((await cluster.succeed('get', 'jobs', '-o', 'name')).stdout).toBe(before);
+    expect((await client.list(Job)).items).toEqual([]);
   });
 
   it('an image that does not exist leaves the task waiting with the reason', async () => {
     await apply(batch('noimage', { image: 'nowhere:1', command: ['true'] }));
-    const waiting = await eventually(
-      'a reason',
-      async () => (await task('noimage-0-0')).status.containerStatuses?.[0]?.state.waiting,
-    );
-    expect(`${waiting.reason} ${waiting.message}`).toMatch(/image.*nowhere/is);
-    await cluster.succeed('delete', 'job', 'noimage');
+    await eventuallyPasses(async () => {
+      const waiting = (await task('noimage-0-0')).status.containerStatuses?.[0]?.state.waiting;
+      expect(`${waiting?.reason} ${waiting?.message}`).toMatch(/image.*nowhere/is);
+    });
+    await deleteJob('noimage');
   });
 
   it("a command that does not exist fails the task with the runtime's error message", async () => {
@@ -94,22 +102,24 @@ describe('bad input on a running cluster', () => {
     const pending = await eventually('a reason', async () => (await task('huge-0-0')).status.pending);
     expect(pending.message).toMatch(/cpu/);
     expect(pending.closest?.short['cpu']).toBeDefined();
-    expect((await cluster.succeed('describe', 'task', 'huge-0-0')).stdout).toMatch(/FailedScheduling/);
-    await cluster.succeed('delete', 'job', 'huge');
+    await eventuallyPasses(async () =>
+      expect((await cluster.succeed('describe', 'task', 'huge-0-0')).stdout).toMatch(/FailedScheduling/),
+    );
+    await deleteJob('huge');
   });
 
   it('a task stays pending if its port is in use on every node', async () => {
     const port = { image: 'busybox', command: ['sleep', '1000'], ports: [{ containerPort: 8099 }] };
-    await apply(batch('ports', port, { completions: 4 }));
+    await apply(batch('ports', port, { completions: 3 }));
     const pending = await eventually('one is pending for its port', async () => {
-      const { items } = await cluster.json<{ items: Task[] }>('get', 'tasks', '-l', 'gantry.dev/job=ports');
+      const { items } = await client.list(Task, { labelSelector: 'gantry.dev/job=ports' });
       return (
-        items.filter(({ spec }) => spec.nodeName !== undefined).length === 3 &&
+        items.filter(({ spec }) => spec.nodeName !== undefined).length === 2 &&
         items.find(({ status }) => status.pending)?.status.pending
       );
     });
     expect(pending.message).toMatch(/port/);
-    await cluster.succeed('delete', 'job', 'ports');
+    await deleteJob('ports');
   });
 
   it('up fails and names the port if it is in use', async () => {

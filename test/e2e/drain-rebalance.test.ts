@@ -3,9 +3,9 @@
  * Checks that a service moves off a drained node without downtime: every request of a continuous client
  * succeeds.
  */
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
-import { patience } from '../kit/eventually.ts';
+import { eventuallyPasses } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('moves');
@@ -105,7 +105,7 @@ beforeAll(async () => {
   await cluster.succeed('wait', 'job/shop', '--for=jsonpath={.status.readyReplicas}=1', '--timeout=180s');
   await cluster.succeed('uncordon', 'n1');
   await apply(visitor);
-  await vi.waitFor(async () => expect((await answers()).served).toBeGreaterThan(5), patience);
+  await eventuallyPasses(async () => expect((await answers()).served).toBeGreaterThan(5));
 });
 afterAll(async () => {
   await cluster.remove();
@@ -127,10 +127,7 @@ it.each(['gantry', 'kubectl'])(
     const moved = await shopTask();
     expect(moved.metadata.uid).not.toBe(metadata.uid);
     expect(moved.spec.nodeName).not.toBe(node);
-    await vi.waitFor(
-      async () => expect((await answers()).served).toBeGreaterThan(before.served + 20),
-      patience,
-    );
+    await eventuallyPasses(async () => expect((await answers()).served).toBeGreaterThan(before.served + 20));
     expect((await answers()).refused).toBe(before.refused);
     await cluster.succeed('uncordon', node);
   },

@@ -5,7 +5,7 @@ import { Agent, request } from 'node:http';
 import { join } from 'node:path';
 import { streamEncode } from 'dns-packet';
 import { execa } from 'execa';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EndpointSlice, Ingress, Node, Probe, Service, Task } from '../../api/kinds/resources.ts';
 import { isDynamicHostPort } from '../../api/kinds/tasks/task-request.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
@@ -13,6 +13,7 @@ import { ensureNamespace, namespacePath, removeNamespace } from '../../cluster/l
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { hostAndPort, urlHost } from '../../lib/ip-address.ts';
 import { eventually, eventuallyPasses } from '../kit/eventually.ts';
+import { commandInProcess } from './command-in-process.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('network');
@@ -26,11 +27,15 @@ afterAll(async () => {
   expect(cluster.traces()).toEqual([]);
 });
 
+/** Runs `gantry` without the cost of a process. These tests are not about the command itself. */
+const gantry = (...args: string[]) =>
+  commandInProcess(args, { env: cluster.environment, timeoutMs: 240_000 });
+
 const inVisitor = (...command: string[]) => inTask('visitor-0-0', ...command);
 
 /** Runs a command in the task and returns its standard output, ignoring the exit code. */
 async function inTask(task: string, ...command: string[]): Promise<string> {
-  return (await cluster.gantry(['exec', task, '--', ...command])).stdout;
+  return (await gantry('exec', task, '--', ...command)).stdout;
 }
 
 async function tasksOf(job: string): Promise<Task[]> {
@@ -69,25 +74,23 @@ it("a node's network namespace can be recreated while the kernel still holds the
   }
 });
 
-it("a bridge is removed in a network namespace that shows the host's /sys", async () => {
-  const script = `import { ensureBridge, removeBridge } from './cluster/local/network.ts';
+it("a bridge keeps its MAC address when a node is added, and is removed although /sys is the host's", async () => {
+  const script = `import { execSync } from 'node:child_process';
+    import { ensureBridge, removeBridge } from './cluster/local/network.ts';
     const bridge = { device: 'gtry-test', subnet: '192.0.2', address: '192.0.2.1' };
-    for (const step of [ensureBridge, ensureBridge, removeBridge]) await step(bridge);`;
+    const addNode = () => execSync('ip link add node1 master gtry-test type veth');
+    for (const step of [ensureBridge, addNode, ensureBridge, removeBridge]) {
+      await step(bridge);
+      execSync('ip -json link', { stdio: 'inherit' });
+    }`;
   const node = [process.execPath, '--import', 'tsx', '--input-type=module', '--eval', script];
-  const { stdout } = await execa('unshare', ['--net', 'sh', '-c', '"$@" && ip -brief link', 'sh', ...node]);
-  expect(stdout).toMatch(/^lo /);
-  expect(stdout).not.toContain('gtry-test');
-});
-
-it('a bridge keeps its MAC address when a node is added', async () => {
-  const script = `import { ensureBridge } from './cluster/local/network.ts';
-    await ensureBridge({ device: 'gtry-test', subnet: '192.0.2', address: '192.0.2.1' });`;
-  const node = [process.execPath, '--import', 'tsx', '--input-type=module', '--eval', script];
-  const show = 'ip -json link show gtry-test';
-  const steps = `"$@" && ${show} && ip link add node1 master gtry-test type veth && ${show}`;
-  const { stdout } = await execa('unshare', ['--net', 'sh', '-c', steps, 'sh', ...node], { lines: true });
-  const [before, after] = stdout.map((line) => JSON.parse(line)[0].address);
-  expect(after).toBe(before);
+  const { stdout } = await execa('unshare', ['--net', ...node], { lines: true });
+  const [first, ...later] = stdout.map((line) => {
+    const links: { ifname: string; address: string }[] = JSON.parse(line);
+    return links.find(({ ifname }) => ifname === 'gtry-test')?.address;
+  });
+  expect(first).toBeDefined();
+  expect(later).toEqual([first, first, undefined]);
 });
 
 describe('a service', () => {
@@ -342,6 +345,11 @@ it('a task whose allocated port is in use is replaced by one with another port',
   await cluster.succeed('delete', 'job/evicted', '--cascade=foreground', '--timeout=180s');
   const squatters = [0, 1].map((node) => onNode(node, 'busybox', 'nc', '-l', '-p', String(first)));
   try {
+    for (const node of [0, 1])
+      await eventually(
+        'the port is in use',
+        async () => (await onNode(node, 'ss', '-Hltn', `sport = ${first}`)).stdout !== '',
+      );
     await apply(job);
     await cluster.succeed('wait', 'job/evicted', '--for=condition=Available', '--timeout=180s');
     expect(await portOf()).not.toBe(first);
@@ -549,15 +557,16 @@ it('a task with NET_RAW cannot bypass a policy by spoofing an allowed source add
     task('far-forger', 'n2', idle),
   );
   await cluster.succeed('wait', 'tasks', ...names, '--for=condition=Ready', '--timeout=180s');
-  const addressOf = async (name: string): Promise<string> =>
-    (await cluster.json<Task>('get', 'task', name)).status.addresses?.[0] ?? '';
+  const { items } = await cluster.json<{ items: Task[] }>('get', 'tasks');
+  const addressOf = (name: string): string =>
+    items.find(({ metadata }) => metadata.name === name)?.status.addresses?.[0] ?? '';
   const script = `my ($from, $to, $words) = (inet_aton($ARGV[0]), inet_aton($ARGV[1]), "$ARGV[2]\\n");
     socket(my $raw, AF_INET, SOCK_RAW, 255) or die "no raw socket: $!";
     my $datagram = pack("n4", 90, 90, 8 + length $words, 0) . $words;
     send($raw, pack("CCnnnCCna4a4", 69, 0, 0, 0, 0, 64, 17, 0, $from, $to) . $datagram, 0, sockaddr_in(0, $to)) or die $!;`;
   const say = async (from: string, words: string, as = from): Promise<void> => {
-    const addresses = [await addressOf(as), await addressOf('ear')];
-    await cluster.succeed('exec', from, '--', 'perl', '-MSocket', '-e', script, ...addresses, words);
+    const command = ['perl', '-MSocket', '-e', script, addressOf(as), addressOf('ear'), words];
+    expect(await gantry('exec', from, '--', ...command)).toMatchObject({ exitCode: 0 });
   };
   const heard = async (): Promise<string[]> =>
     (await cluster.succeed('logs', 'ear')).stdout.trim().split('\n');
@@ -582,7 +591,7 @@ it('a task with NET_RAW cannot bypass a policy by spoofing an allowed source add
     turn++;
     for (const forger of forgers) await say(forger, `${turn}: ${forger}`);
     await say('friend', `${turn}: friend`);
-    await vi.waitFor(async () => expect(await heard()).toContain(`${turn}: friend`), { timeout: 90_000 });
+    await eventuallyPasses(async () => expect(await heard()).toContain(`${turn}: friend`));
     expect((await heard()).filter((line) => line.startsWith(`${turn}:`))).toHaveLength(1);
   });
   for (const forger of forgers) await say(forger, `${forger} as friend`, 'friend');
@@ -859,7 +868,9 @@ describe('a task with its own network', () => {
     await cluster.succeed('delete', 'service/outside');
   });
 
-  it('restarts in a new network if its network broke while the agent was down', async () => {
+  it('restarts in a new network if its network broke while the agent was down', {
+    tags: ['release'],
+  }, async () => {
     const agent = cluster.parts.parts['node-n2'];
     if (!agent) throw new Error('n2 has no agent');
     // Freeze the agent first: its successor starts immediately after the kill, and must find the links
@@ -883,7 +894,7 @@ describe('a task with its own network', () => {
     const command = [
       'sh',
       '-c',
-      'while :; do wget -q -O /dev/null http://near.default.task.network && echo ok || echo failed; done',
+      'while sleep 0.05; do wget -q -O /dev/null http://near.default.task.network && echo ok || echo failed; done',
     ];
     await apply({
       apiVersion: 'gantry.dev/v1',
@@ -898,7 +909,7 @@ describe('a task with its own network', () => {
         containers: [{ name: 'main', image: 'busybox', command }],
       },
     });
-    const answers = async () => (await cluster.gantry(['logs', 'asker'])).stdout.split('\n');
+    const answers = async () => (await gantry('logs', 'asker')).stdout.split('\n');
     await eventuallyPasses(async () => expect(await answers()).toContain('ok'));
     // Simulate a crash after the hostPort rules were added but before the CNI result was saved. The rules
     // must not leak.

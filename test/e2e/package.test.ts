@@ -12,7 +12,7 @@ import { codeBlocksIn } from '../docs/manual.ts';
 import { eventually } from '../kit/eventually.ts';
 import { offlineUnlessIsolated, withRegistries } from '../kit/isolated-network.ts';
 import { root, textOf } from '../structure/source-tree.ts';
-import { LocalCluster } from './local-cluster.ts';
+import { LocalCluster, startTimeout } from './local-cluster.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-package-'));
 const folder = (name: string): string => {
@@ -60,28 +60,22 @@ async function repository(): Promise<string> {
   return copy;
 }
 
-let installation: Promise<unknown> | undefined;
-
-/** Returns a project that has the tarball as a dependency. Several tests share it, as installing is slow. */
-async function projectWithPackage(): Promise<string> {
-  const project = folder('controller');
-  if (!installation) {
-    writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'settings', type: 'module' }));
-    installation = npm(project, 'install', archive, '@types/node@20');
-  }
-  await installation;
-  return project;
+/** Starts the cluster with an installed `gantry`, in the directory `cwd`. */
+async function expectQuickstart(
+  cluster: LocalCluster,
+  [command = '', ...args]: string[],
+  cwd: string,
+): Promise<void> {
+  cpSync(join(root, 'manifests/quickstart.yaml'), join(cwd, 'quickstart.yaml'));
+  const flags = ['--name', cluster.name, '--nodes', '1', '-f', 'quickstart.yaml', ...offlineUnlessIsolated];
+  const env = { ...cluster.environment, HOME: process.env['HOME'] };
+  const { stdout } = await execa(command, [...args, 'up', ...flags, ...startTimeout(flags)], { cwd, env });
+  expect(stdout).toMatch(/web-0-0\s+1\/1\s+Running/);
 }
 
 describe.each([
   {
-    way: 'a tarball in a project',
-    tags: [],
-    install: async () => [join(await projectWithPackage(), 'node_modules/.bin/gantry')],
-  },
-  {
     way: 'a tarball for all users (-g)',
-    tags: ['release'],
     install: async (project: string) => {
       await npm(project, 'install', '-g', '--prefix', project, archive);
       return [join(project, 'bin/gantry')];
@@ -89,7 +83,6 @@ describe.each([
   },
   {
     way: 'npx',
-    tags: ['release'],
     install: async (project: string) => {
       const args = [...npmFlags, '--yes', '--package', archive, 'gantry'];
       await withRegistries(['npx', ...args, 'version', '--client'], { cwd: project });
@@ -99,40 +92,19 @@ describe.each([
   },
   {
     way: 'a git address',
-    tags: ['release'],
     install: async (project: string) => {
       await npm(project, 'install', `git+file://${await repository()}`);
       return [join(project, 'node_modules/.bin/gantry')];
     },
   },
-])('gantry installed from $way', ({ way, tags, install }) => {
+])('gantry installed from $way', ({ way, install }) => {
   const cluster = new LocalCluster('package');
   afterAll(() => cluster.remove());
 
   // Installing from git also installs the development tools and compiles the types, which takes minutes on a busy machine.
-  it('runs the quickstart in an empty folder', { tags, timeout: 1_100_000 }, async () => {
+  it('runs the quickstart in an empty folder', { tags: ['release'], timeout: 1_100_000 }, async () => {
     const project = folder(way.replace(/\W+/g, '-'));
-    const [command = '', ...args] = await install(project);
-    cpSync(join(root, 'manifests/quickstart.yaml'), join(project, 'quickstart.yaml'));
-    const { stdout } = await execa(
-      command,
-      [
-        ...args,
-        'up',
-        '--name',
-        cluster.name,
-        '--nodes',
-        '1',
-        '-f',
-        'quickstart.yaml',
-        ...offlineUnlessIsolated,
-      ],
-      {
-        cwd: project,
-        env: { ...cluster.environment, HOME: process.env['HOME'] },
-      },
-    );
-    expect(stdout).toMatch(/web-0-0\s+1\/1\s+Running/);
+    await expectQuickstart(cluster, await install(project), project);
   });
 });
 
@@ -162,17 +134,17 @@ await runtime.stop({ graceMs: 0 });
 await cluster.stop();
 `;
 
-describe("the SDK page's controller in a project created by tsc --init", () => {
+describe('a project with the tarball as a dependency, created by tsc --init', () => {
   const project = folder('controller');
   const cluster = new LocalCluster('sdk');
   const compiler = join(root, 'node_modules/.bin/tsc');
   let running: ResultPromise | undefined;
 
   beforeAll(async () => {
-    await projectWithPackage();
+    writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'settings', type: 'module' }));
+    await npm(project, 'install', archive, '@types/node@20');
     await execa(compiler, ['--init'], { cwd: project });
     writeFileSync(join(project, 'settings-controller.ts'), source);
-    await cluster.up('--nodes', '1');
   });
   afterAll(async () => {
     running?.kill('SIGTERM');
@@ -180,8 +152,12 @@ describe("the SDK page's controller in a project created by tsc --init", () => {
     await cluster.remove();
   });
 
-  it('compiles', async () => {
-    await execa(compiler, ['--noEmit'], { cwd: project });
+  it("compiles the SDK page's controller, but not with a misspelt field", async () => {
+    const wrong = join(project, 'wrong.ts');
+    writeFileSync(wrong, source.replace('job.spec.replicas', 'job.spec.replcas'));
+    const { stdout } = await execa(compiler, ['--noEmit'], { cwd: project, reject: false, lines: true });
+    rmSync(wrong);
+    expect(stdout).toEqual([expect.stringMatching(/^wrong\.ts.*Property 'replcas' does not exist/)]);
   });
 
   it("compiles with the page's program and a test, with all types checked", async () => {
@@ -191,21 +167,15 @@ describe("the SDK page's controller in a project created by tsc --init", () => {
     await execa(compiler, flags, { cwd: project });
   });
 
-  it('is tested in process by gantry/testing', async () => {
+  it('tests the controller in process with gantry/testing', async () => {
     const { stdout } = await execa('node', ['built/controller-test.js'], { cwd: project });
     expect(stdout).toBe("[ 'web-settings' ]");
   });
 
-  it('does not compile with a misspelt field', async () => {
-    const wrong = join(project, 'wrong.ts');
-    writeFileSync(wrong, source.replace('job.spec.replicas', 'job.spec.replcas'));
-    const { exitCode, stdout } = await execa(compiler, ['--noEmit'], { cwd: project, reject: false });
-    rmSync(wrong);
-    expect(exitCode).not.toBe(0);
-    expect(stdout).toContain("Property 'replcas' does not exist");
-  });
+  it('runs the quickstart in an empty folder', () =>
+    expectQuickstart(cluster, [join(project, 'node_modules/.bin/gantry')], folder('empty')));
 
-  it("creates a job's ConfigMap, and recreates it after deletion", async () => {
+  it("runs the controller, which creates a job's ConfigMap, and recreates it after deletion", async () => {
     running = execa('node', ['built/main.js'], { cwd: project, reject: false, env: cluster.environment });
     await cluster.succeed('apply', '-f', 'manifests/01-service.yaml');
     const settings = async (path: string): Promise<string> => {

@@ -29,14 +29,20 @@ ss -Hlntu; ps -eo comm=; findmnt -rno TARGET | grep -vx /run/netns
 find /run/gantry /run/user/1000/gantry -mindepth 1 2>/dev/null || true
 find /home /tmp /var/tmp /run -path '*/.cache/gantry/build' -prune -o -uid +99999 -print`;
 
-describe.each([
-  { account: 'root', ingressPort: '' },
-  { account: 'user', ingressPort: ':20080' },
-] as const)(
-  'a laptop, as $account',
-  needs(...worldPrerequisites, program('initdb')),
-  ({ account, ingressPort }) => {
-    let world: World;
+describe('a laptop', needs(...worldPrerequisites, program('initdb')), () => {
+  let world: World;
+
+  beforeAll(async () => {
+    world = await World.create();
+    await world.startServers();
+    await world.publish('nginx:latest', 'postgres:16', 'node:22-slim');
+  });
+  afterAll(() => world.remove());
+
+  describe.each([
+    { account: 'root', ingressPort: '' },
+    { account: 'user', ingressPort: ':20080' },
+  ] as const)('as $account', ({ account, ingressPort }) => {
     let laptop: Machine;
     let stateBefore: string;
 
@@ -52,25 +58,22 @@ describe.each([
       );
 
     beforeAll(async () => {
-      world = await World.create();
-      await world.startServers();
-      await world.publish('nginx:latest', 'postgres:16', 'node:22-slim');
-      laptop = await world.add('laptop', 'home');
+      laptop = await world.add(`laptop-${account}`, 'home');
       stateBefore = await laptop.root.sh(machineState);
     });
-    afterAll(() => world.remove());
 
     it('starts three nodes, sends nothing to the internet, and does not become a router', async () => {
-      await world.network.onRouter(`nft 'table ip counted {
+      await world.network.onRouter(`nft 'table ip of_${account} {
       chain laptop { type filter hook prerouting priority 0; ip saddr ${laptop.address} counter; }
     }'`);
       await sh('gantry up');
       expect((await sh('kubectl get nodes')).match(/\bReady\b/g)).toHaveLength(3);
-      expect(await world.network.onRouter('nft list table ip counted')).toContain('packets 0 ');
+      expect(await world.network.onRouter(`nft list table ip of_${account}`)).toContain('packets 0 ');
       expect(await laptop.root.sh(forwarding)).not.toContain('= 1');
     });
 
     it('runs a public image on port 80 with two users, and downloads it once for all nodes', async () => {
+      const earlier = world.servers.blobDownloads().length;
       await deploy('web', '--image=nginx --port=80 --replicas=3');
       const nodes = await sh('kubectl get pods -o jsonpath={..nodeName}');
       expect(new Set(nodes.split(' ')).size).toBeGreaterThan(1);
@@ -80,7 +83,7 @@ describe.each([
         ),
       );
       // The image has a configuration and one layer.
-      expect(world.servers.blobDownloads()).toHaveLength(2);
+      expect(world.servers.blobDownloads()).toHaveLength(earlier + 2);
     });
 
     it('lets a Pod call a Service and an outside API by name', async () => {
@@ -125,11 +128,10 @@ describe.each([
 
     it('builds and deploys an application from a hosted repository', async () => {
       await laptop[account].write({ ...projectFiles('shop'), 'shop/compose.yaml': productionCompose });
-      await sh('cd shop; git init; git add .; git commit -m First; git push https://git.test/shop.git main');
+      const repository = `https://git.test/${account}/shop.git`;
+      await sh(`cd shop; git init; git add .; git commit -m First; git push ${repository} main`);
       const url = `http://shop.localhost${ingressPort}`;
-      expect((await sh('gantry app create shop --git https://git.test/shop.git')).split(/\s+/)).toContain(
-        url,
-      );
+      expect((await sh(`gantry app create shop --git ${repository}`)).split(/\s+/)).toContain(url);
       expect(await visit(url)).toBe(answerOf('shop'));
     });
 
@@ -217,5 +219,5 @@ describe.each([
       expect(world.servers.blobDownloads()).toEqual(downloads);
       await sh('gantry down');
     });
-  },
-);
+  });
+});

@@ -4,10 +4,11 @@
  * second scheduler. Their containers have no image and run the installed programs, which saves the time of a build.
  * OpenTofu shares their cluster.
  */
+import { Resolver } from 'node:dns/promises';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { eventually, eventuallyPasses, patience } from '../../kit/eventually.ts';
+import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { needs } from '../../kit/prerequisites.ts';
 import { manifest, scriptTemplate } from '../features/test-namespace.ts';
 import { newestKubectl } from '../local-cluster.ts';
@@ -39,13 +40,6 @@ function traefikDefinition(kind: string): object {
     },
   });
 }
-
-/** Sends the queries `TYPE NAME` to the server in its first argument, and prints the answers or the error codes. */
-const dnsClient = `const [server, ...queries] = process.argv.slice(1);
-const resolver = new dns.promises.Resolver({ timeout: 2000, tries: 1 });
-resolver.setServers([server]);
-const answers = queries.map((query) => resolver.resolve(...query.split(' ').reverse()).catch(({ code }) => code));
-Promise.all(answers).then((all) => console.log(JSON.stringify(all)));`;
 
 describe('add-ons', needs(...programs), () => {
   const cluster = new IsolatedCluster('add-ons', () => ['--nodes', '2', '--mount', tools]);
@@ -96,12 +90,13 @@ describe('add-ons', needs(...programs), () => {
       [reverse(db)]: [`db-0.db.${zone}`],
       [reverse(web)]: [`${dashed}.web.${zone}`],
     };
-    const queries = Object.keys(expected);
-    const ask = async () => {
-      const answers = JSON.parse(await cluster.run([process.execPath, '-e', dnsClient, server, ...queries]));
-      return Object.fromEntries(queries.map((query, index) => [query, answers[index]]));
-    };
-    await expect.poll(ask, { ...patience, interval: 500 }).toEqual(expected);
+    const resolver = new Resolver({ timeout: 2000, tries: 1 });
+    resolver.setServers([server]);
+    for (const [query, answer] of Object.entries(expected)) {
+      const [type = '', name = ''] = query.split(' ');
+      const ask = () => resolver.resolve(name, type).catch(({ code }) => code);
+      await eventuallyPasses(async () => expect(await ask(), query).toEqual(answer));
+    }
   });
 
   it('kube-scheduler binds, provisions and preempts, and its events have every key that clients read', async () => {

@@ -32,7 +32,7 @@ export class OfflineCluster {
 
   async create(flags: string[]): Promise<void> {
     assert(isIsolated, 'third-party programs run only in an isolated network, which needs root');
-    await this.gantry('up', '--name', this.#local.name, ...startTimeout(flags), ...flags);
+    await this.run(builtCommand('up', '--name', this.#local.name, ...startTimeout(flags), ...flags));
     assert.equal(await this.run(['ip', 'route', 'show', 'default']), '');
   }
 
@@ -73,8 +73,8 @@ export class OfflineCluster {
     return (await this.start(command, options)).stdout;
   }
 
-  gantry(...args: string[]): Promise<string> {
-    return this.run(builtCommand(...args));
+  async gantry(...args: string[]): Promise<string> {
+    return (await this.#local.succeed(...args)).stdout;
   }
 
   kubectl(...args: string[]): Promise<string> {
