@@ -2,6 +2,8 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: ${{ name }}-settings
+  # Earlier settings could evict keys, and no undo or restore changes a Secret that is kept with the data.
+  annotations: {helm.sh/resource-policy: keep}
 stringData:
   valkey.conf: |
     requirepass ${{ passwords.password }}

@@ -11,6 +11,7 @@ parameters:
     type: quantity
     default: 512Mi
     minimum: 64Mi
+    keepsData: true
   - name: cpu
     description: The CPU request of the server.
     type: quantity
@@ -18,8 +19,9 @@ parameters:
     minimum: 10m
   - name: mode
     description: A queue syncs each write to disk, and refuses writes when full. A cache syncs every second, and evicts keys.
-    enum: [queue, cache]
+    enum: [cache, queue]
     default: queue
+    keepsData: true
   - name: storageClass
     description: The class of the volumes, if not the cluster's default.
     references: StorageClass

@@ -14,7 +14,7 @@ export interface TemplateParameter {
   immutable?: boolean;
   /** Whether an integer or a quantity cannot be lowered once a release has succeeded. */
   growsOnly?: boolean;
-  /** Whether a lower integer or quantity keeps less data, so that only `--set` may lower it. */
+  /** Whether a lower number, or an earlier string of `enum`, keeps less data, so that only `--set` may lower it. */
   keepsData?: boolean;
   /** Whether the value says how to fill new volumes, so that an application that inherits the data does not get it. */
   initial?: boolean;

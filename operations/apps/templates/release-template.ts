@@ -78,14 +78,12 @@ async function inheritedValues(
 
 /** Returns the `present` values that keep more data than the `earlier` ones. */
 function higherValues({ parameters }: Template, present: Values, earlier: Values = {}): Values {
-  return Object.fromEntries(
-    parameters
-      .filter(
-        (one) =>
-          (one.keepsData || one.growsOnly) && isLess(earlier[one.name] ?? one.default, present[one.name]),
-      )
-      .map(({ name }) => [name, present[name]!]),
-  );
+  const higher = parameters.filter(({ name, type, enum: order = [], ...one }) => {
+    if (!one.keepsData && !one.growsOnly) return false;
+    const [before = '', now = ''] = [earlier[name] ?? one.default, present[name]];
+    return type === 'string' ? order.indexOf(before) < order.indexOf(now) : isLess(before, now);
+  });
+  return Object.fromEntries(higher.map(({ name }) => [name, present[name]!]));
 }
 
 /** The values of the application's last release stay, unless the request replaces them. */
@@ -125,8 +123,8 @@ export async function releaseTemplate(
 }
 
 /**
- * Rolls back by rendering the template again, if the stored objects of `target` would keep less data. Otherwise, or
- * without the template, returns false. Throws ApiError Conflict if the rollback would lower a parameter that only grows.
+ * Rolls back by rendering the template again, if `target` would keep less data or more. Otherwise, or without the
+ * template, returns false. Throws ApiError Conflict if the rollback would lower a parameter that only grows.
  */
 export async function rollBackKeepingData(
   access: AppAccess,
@@ -137,18 +135,22 @@ export async function rollBackKeepingData(
     undefinedIf('NotFound', 'Forbidden', 'BadRequest'),
   );
   if (!template) return false;
-  const present = { ...appliedRelease(application.status)?.values, ...(await readKeptValues(access)) };
+  // Releases from before a parameter had `keepsData` have not recorded its default.
+  const defaults = Object.fromEntries(template.parameters.map((one) => [one.name, one.default ?? '']));
+  const last = appliedRelease(application.status)?.values;
+  const present = { ...defaults, ...last, ...(await readKeptValues(access)) };
   const values = higherValues(template, present, target.values);
-  if (Object.keys(values).length === 0) return false;
+  // The stored objects cannot raise a value either, because the data guards let no kept Secret go back.
+  const raised = higherValues(template, { ...defaults, ...target.values }, present);
+  if (Object.keys({ ...values, ...raised }).length === 0) return false;
   for (const { name, growsOnly } of template.parameters)
     if (growsOnly && Object.hasOwn(values, name))
       throw new ApiError(
         'Conflict',
         `parameter ${name} cannot be lowered from ${values[name]}; change the others with 'gantry app sync --set'`,
       );
-  access.onProgress(
-    `keeping ${assignments(values)} for the stored data; rendering the template with the other values of release ${target.number}`,
-  );
+  if (Object.keys(values).length > 0) access.onProgress(`keeping ${assignments(values)} for the stored data`);
+  access.onProgress(`rendering the template again for the rollback to release ${target.number}`);
   await releaseTemplate(access, application, { template: template.name, values, wait, restores: target });
   return true;
 }

@@ -99,14 +99,13 @@ function parseDefinition(source: string, file: string): TemplateDefinition & Pic
     const { name, description, type, minimum } = parameter;
     if (definition.parameters.findIndex((other) => other.name === name) < index)
       throw refuse(`${path}.name`, 'is not unique');
-    if (
-      minimum !== undefined &&
-      (!['integer', 'quantity'].includes(type) || valueProblem({ name, description, type }, minimum))
-    )
+    const isNumber = type === 'integer' || type === 'quantity';
+    if (minimum !== undefined && (!isNumber || valueProblem({ name, description, type }, minimum)))
       throw refuse(`${path}.minimum`, "must be of the parameter's type, which must be integer or quantity");
-    for (const flag of ['growsOnly', 'keepsData'] as const)
-      if (parameter[flag] && !['integer', 'quantity'].includes(type))
-        throw refuse(`${path}.${flag}`, 'needs the type integer or quantity');
+    if (parameter.growsOnly && !isNumber)
+      throw refuse(`${path}.growsOnly`, 'needs the type integer or quantity');
+    if (parameter.keepsData && !isNumber && !(type === 'string' && parameter.enum))
+      throw refuse(`${path}.keepsData`, 'needs the type integer or quantity, or an enum of strings');
     const problem = parameter.default && valueProblem(parameter, parameter.default);
     if (problem) throw refuse(`${path}.default`, problem);
   }

@@ -98,7 +98,7 @@ test('bad input is refused before anything is created', async () => {
     ['db --template valkey --set size=20GB -n new', 'size must be a quantity, such as 20Gi'],
     ['db --template valkey --set size=20', 'size must be at least 64Mi'],
     ['db --template valkey --set image=', 'image must be a text that is not empty'],
-    ['db --template valkey --set mode=fast', 'must be one of queue, cache'],
+    ['db --template valkey --set mode=fast', 'must be one of cache, queue'],
     ['db --template valkey --set memory=2.1Gi -n new', 'size must be at least twice memory'],
     ['db --template valkey --set storageClass=ssd', 'StorageClass "ssd" does not exist'],
     ['db --template valkey --set alerts=../x', 'must be the name of a Secret'],
@@ -162,6 +162,26 @@ test('only --set shortens a retention, and a rollback returns to the other value
   expect(await archiveDays()).toBe('2');
   await app('rollback db');
   expect(await archiveDays()).toBe('30');
+});
+
+test('only --set makes Valkey evict more keys', async () => {
+  const settings = async () => atob((await client.get(Secret, key('db-settings'))).data!['valkey.conf']!);
+  const queue = `maxmemory ${2 ** 29}\nmaxmemory-policy noeviction`;
+  const file = join(mkdtempSync(join(tmpdir(), 'gantry-templates-')), 'a.backup');
+  onTestFinished(() => rmSync(dirname(file), { recursive: true }));
+  await app('create db --template valkey --set mode=cache --set image=valkey:1');
+  await line.gantry(`backup ${file}`);
+  await app('sync db --set mode=queue --set memory=1Gi --set image=valkey:2');
+  expect(await line.gantry('undo secret/db-settings')).toMatchObject(fails('application db needs it'));
+  expect((await app('rollback db')).out).toContain('keeping memory=1Gi, mode=queue');
+  expect(await imageOf(client, 'db')).toBe('valkey:1');
+  expect((await line.gantry(`restore ${file} --yes`)).out).toMatch(/keep +Secret +default\/db-settings/);
+  expect(await app('sync db')).toMatchObject(succeeds);
+  expect(await settings()).toContain(queue);
+  await app('sync db --set mode=cache --set memory=64Mi');
+  expect(await settings()).toContain('allkeys-lru');
+  await app('rollback db');
+  expect(await settings()).toContain(queue);
 });
 
 test('a template and other workloads never take over each other', async () => {
@@ -251,6 +271,7 @@ test('data is deleted only on request, and never by a user of another namespace'
     expect(await app('sync shop --set a=b')).toMatchObject(fails('applies only to'));
     expect((await line.gantry('app delete db')).out).toContain('secret/db-password kept\n');
     expect(await app('create db --template mariadb')).toMatchObject(fails('of another template'));
+    expect(await app('create db --template valkey')).toMatchObject(succeeds);
     expect((await line.gantry('app delete db --delete-volumes')).out).toContain('secret/db-password deleted');
     expect(await line.gantry('app delete db --delete-volumes')).toMatchObject(fails('not found'));
 
