@@ -212,6 +212,31 @@ export const hazards: Record<keyof typeof dataGuards, Hazard[]> = {
       metadata: { labels: { 'gantry.dev/data-of': 'db' } },
     }),
   ),
+  storageSecret: [
+    {
+      title: 'the password of a deleted target',
+      present: sample(names.Secret, inSystem('backup-target-old')),
+      isSafe: exists,
+    },
+    {
+      title: 'the key of a volume',
+      present: sample(names.Secret),
+      data: () => [
+        sample(names.PersistentVolume, {
+          spec: {
+            capacity: { storage: '1Gi' },
+            accessModes: storage.accessModes,
+            csi: {
+              driver: 'disk.test',
+              volumeHandle: 'one',
+              nodeStageSecretRef: { namespace: 'default', name: 'one' },
+            },
+          },
+        }),
+      ],
+      isSafe: exists,
+    },
+  ],
   backupPassword: needed({
     ...change(names.Secret, ['data.password', btoa('old'), btoa('new')], inSystem('login')),
     data: () => [

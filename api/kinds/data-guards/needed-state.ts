@@ -1,12 +1,23 @@
 /** The guards of objects that look like settings, but must match the data that is stored now. */
-import { sameJson } from '../../../lib/json.ts';
+
+import { isJsonObject, sameJson } from '../../../lib/json.ts';
 import { valueAt } from '../../meta/field-path.ts';
-import type { KubeObject } from '../../meta/object-meta.ts';
+import { type AnyObject, type KubeObject, keyOf } from '../../meta/object-meta.ts';
 import { dataOfLabel } from '../applications/application-names.ts';
 import { hasWorkingPassword, targetSecretKeys } from '../backups/backup-names.ts';
 import { systemNamespace } from '../names.ts';
-import { BackupTarget, ConfigMap, Endpoints, PersistentVolumeClaim, Secret } from '../resources.ts';
+import {
+  BackupTarget,
+  ConfigMap,
+  Endpoints,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Secret,
+  Task,
+} from '../resources.ts';
 import { sharedStorage } from '../storage/shared-storage.ts';
+import { isDataTask } from '../storage/volume-names.ts';
+import { referencedNames } from '../tasks/volume-references.ts';
 import { type DataGuard, isOf } from './guard.ts';
 
 /**
@@ -61,6 +72,42 @@ export const templateData: DataGuard = {
     const application = isOf(now, ConfigMap, Secret) ? now?.metadata.labels?.[dataOfLabel] : undefined;
     const isLost = !wanted || restore || (isOf(now, Secret) && !sameJson(now?.['data'], wanted['data']));
     return application && isLost ? `the data of application ${application} needs it` : undefined;
+  },
+};
+
+export function secretsOfVolume({ spec = {} }: AnyObject): { namespace: string; name: string }[] {
+  const sourceFields = Object.values(spec).filter(isJsonObject).flatMap(Object.entries);
+  return sourceFields
+    .filter(([field, value]) => /secretRef$/i.test(field) && value)
+    .map(([, value]) => value);
+}
+
+/** A restore asks about every Secret, so each list of volumes is indexed once. */
+const volumesBySecret = new WeakMap<object, Map<string, string>>();
+
+function volumeMountedWith(secret: KubeObject, volumes: readonly AnyObject[] = []): string | undefined {
+  const entries = (volume: AnyObject): [string, string][] =>
+    secretsOfVolume(volume).map((metadata) => [keyOf({ metadata }), volume.metadata.name]);
+  if (!volumesBySecret.has(volumes)) volumesBySecret.set(volumes, new Map(volumes.flatMap(entries)));
+  return volumesBySecret.get(volumes)?.get(keyOf(secret));
+}
+
+/** An undo or a rollback may change such a Secret, because that is how a user takes back a wrong credential. */
+export const storageSecret: DataGuard = {
+  refuse({ now, wanted }, { list, restore }) {
+    if (!now || !isOf(now, Secret) || (wanted && !restore)) return undefined;
+    const { namespace, name } = now.metadata;
+    const question = 'whether stored data needs the Secret';
+    const volume = volumeMountedWith(now, list(PersistentVolume, question));
+    if (volume) return `PersistentVolume ${volume} is mounted with it`;
+    if (namespace !== systemNamespace) return undefined;
+    // The Secret of a deleted BackupTarget may hold the only copy of the password.
+    if (name.startsWith('backup-target-')) return 'it holds the password of a backup target';
+    const target = list(BackupTarget, question)?.find(({ spec }) => spec.secretName === name);
+    if (target) return `it holds the password of BackupTarget ${target.metadata.name}`;
+    const copies = list(Task, question)?.filter(isDataTask);
+    const task = copies?.find(({ spec }) => referencedNames(spec, 'Secret').includes(name));
+    return task && `task ${task.metadata.name} uses it to copy data`;
   },
 };
 

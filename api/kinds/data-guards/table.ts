@@ -5,7 +5,13 @@
  * Invariant: none of these commands leads to the loss of volume data, backups, artifacts, or what is needed to read them.
  */
 import type { Amendment, DataGuard, Protection, Rewind, Surroundings } from './guard.ts';
-import { backupPassword, programState, sharedStorageSettings, templateData } from './needed-state.ts';
+import {
+  backupPassword,
+  programState,
+  sharedStorageSettings,
+  storageSecret,
+  templateData,
+} from './needed-state.ts';
 import { artifacts, backupRetention, declaredRetention, scaledClaims } from './retention.ts';
 import { deletedData, deletionPolicy, missingVolume, repeatedWork } from './stored-data.ts';
 
@@ -20,6 +26,7 @@ export const dataGuards = {
   declaredRetention,
   programState,
   templateData,
+  storageSecret,
   backupPassword,
   sharedStorageSettings,
 };

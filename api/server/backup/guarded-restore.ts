@@ -39,7 +39,7 @@ function surroundingsIn(plan: RestorePlan): (object: KubeObject) => Surroundings
 
 /**
  * Takes the changes that a guard refuses out of the restore, and amends others. Must run before the state is reset.
- * Returns notes on the objects that are put back, by store key.
+ * Returns notes on the objects that are recreated, by store key.
  */
 export function applyRefusals(
   plan: RestorePlan,

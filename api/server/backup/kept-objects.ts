@@ -1,17 +1,16 @@
 /**
- * Identifies the objects that describe stored data, and those without which the data cannot be read. They record what
- * is on the disks and in the backup targets now, so no restore deletes them or resets them to the backup.
- * Pure functions.
+ * Identifies the objects that no restore deletes or resets: those that record what is on the disks and in the backup
+ * targets now, and those that a data guard keeps. Pure functions.
  */
 
-import { isJsonObject, sameJson } from '../../../lib/json.ts';
+import { sameJson } from '../../../lib/json.ts';
+import { secretsOfVolume } from '../../kinds/data-guards/needed-state.ts';
 import { imageRegistry, replicaNames } from '../../kinds/images/registry-names.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
-import type { BackupTarget, PersistentVolumeClaim, Task } from '../../kinds/resources.ts';
+import type { BackupTarget, PersistentVolumeClaim } from '../../kinds/resources.ts';
 import { isEphemeral } from '../../kinds/storage/move-rules.ts';
 import { roleLabel, sharedStorage } from '../../kinds/storage/shared-storage.ts';
 import { isDataTask } from '../../kinds/storage/volume-names.ts';
-import { referencedNames } from '../../kinds/tasks/volume-references.ts';
 import { valueAt } from '../../meta/field-path.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import type { Item, RegistryState } from './registry-state.ts';
@@ -37,15 +36,14 @@ const dataKinds = new Set([
 /** A restore keeps these operations, so that they can finish and clean up their staging claims and new volumes. */
 const operationKinds = new Set([names.VolumeMove, names.VolumeRestore].map(kindId));
 
-const systemSecret = (name: string): string => storeKey(names.Secret, `${systemNamespace}/${name}`);
 const registryKeys = [
-  systemSecret(imageRegistry.name),
+  storeKey(names.Secret, `${systemNamespace}/${imageRegistry.name}`),
   ...replicaNames.map((name) => storeKey(names.Job, `${imageRegistry.namespace}/${name}`)),
 ];
 
 export class KeptObjects {
   readonly #now: RegistryState;
-  /** The Secrets that kept objects need, and the objects that a data guard keeps, by store key, each with the reason. */
+  /** The objects that a data guard keeps, by store key, each with the reason. */
   readonly #reasons = new Map<string, string>();
   /** The namespaces and classes of kept objects, by store key. A restore may change them, but not delete them. */
   readonly #inUse = new Set<string>();
@@ -54,8 +52,9 @@ export class KeptObjects {
     this.#now = now;
     for (const item of now.objects.values()) {
       const { metadata, spec = {} } = item.object;
-      for (const [key, why] of neededSecrets(item)) this.#reasons.set(key, why);
       if (!dataKinds.has(item.kindId)) continue;
+      for (const { namespace } of item.kindId === volumes ? secretsOfVolume(item.object) : [])
+        this.#inUse.add(storeKey(names.Namespace, namespace));
       for (const [kind, name] of [
         [names.Namespace, metadata.namespace],
         [names.StorageClass, spec['storageClassName']],
@@ -133,30 +132,6 @@ function claimDifference(present: PersistentVolumeClaim, saved: PersistentVolume
     ...(size === savedSize ? [] : [`expanded from ${savedSize} to ${size}`]),
   ];
   return changes.length > 0 ? `${changes.join(' and ')} since the backup` : undefined;
-}
-
-function neededSecrets({ key, kindId: kind, object }: Item): [string, string][] {
-  const { metadata, spec = {} } = object;
-  if (kind === targets)
-    return [
-      [systemSecret(String(spec['secretName'])), `it holds the password of BackupTarget ${metadata.name}`],
-    ];
-  // Keep such a Secret even if its BackupTarget was deleted, because it may hold the only copy of the password.
-  if (key.startsWith(systemSecret('backup-target-')))
-    return [[key, 'it holds the password of a backup target']];
-  if (kind === tasks && isDataTask(object))
-    return referencedNames((object as Task).spec, 'Secret').map((name) => [
-      systemSecret(name),
-      `task ${metadata.name} uses it to copy data`,
-    ]);
-  if (kind !== volumes) return [];
-  const sourceFields = Object.values(spec).filter(isJsonObject).flatMap(Object.entries);
-  return sourceFields
-    .filter(([field, reference]) => /secretRef$/i.test(field) && isJsonObject(reference))
-    .map(([, { namespace, name }]) => [
-      storeKey(names.Secret, `${namespace}/${name}`),
-      `PersistentVolume ${metadata.name} is mounted with it`,
-    ]);
 }
 
 /**
