@@ -25,7 +25,7 @@ type Probe = (place: string) => Promise<MountProblem | undefined>;
 interface Check {
   startedMs: number;
   /** Unset while the check is running. */
-  problems?: (MountProblem & { volume: string })[];
+  problems?: (MountProblem & { volume: string; lacksData: boolean })[];
 }
 
 /** Slightly shorter than the interval of the task's sync loop, so that every regular sync starts a check. */
@@ -84,7 +84,7 @@ export class MountCheck {
       const problem = await volumes
         .get(volume)?.(place)
         .catch(() => undefined);
-      return problem ? [{ ...problem, volume }] : [];
+      return problem ? [{ ...problem, volume, lacksData: problem === dataMissing }] : [];
     });
     void Promise.all(probes).then((found) => {
       check.problems = found.flat();
@@ -108,11 +108,12 @@ export class MountCheck {
       onEvent('Warning', 'VolumeMountBroken', message);
     };
     // Data that returns may be in a new directory, while the container still has the old one.
-    if (!problem && life.volumeProblem?.endsWith(dataMissing.message)) {
+    if (!problem && (life.lacksData ?? life.volumeProblem?.endsWith(dataMissing.message))) {
       restart(`the missing data of container ${name} is back, and must be mounted again`);
       return save();
     }
     life.volumeProblem = message;
+    life.lacksData = problem?.lacksData === true;
     if (message === undefined)
       onEvent('Normal', 'VolumeRecovered', `the volumes of container ${name} work again`);
     else if (problem?.isBroken) restart(message);

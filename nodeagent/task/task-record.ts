@@ -64,6 +64,8 @@ export type ContainerLife =
       health?: Health;
       /** Says which of the container's volumes does not work. The container is not ready meanwhile. */
       volumeProblem?: string | undefined;
+      /** Whether that problem is missing data. The records of earlier releases have only the text. */
+      lacksData?: boolean;
       /**
        * A request to stop only this container, for example after a failed liveness probe. It holds the
        * reason, the start time and the grace period. The container is afterwards restarted according to its

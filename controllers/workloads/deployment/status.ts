@@ -158,15 +158,18 @@ function progressOf(deployment: Deployment, observed: Observed): NewCondition | 
   const subject = sets.current
     ? `ReplicaSet "${sets.current.metadata.name}"`
     : `Deployment "${metadata.name}"`;
-  const progressed = `${subject} has successfully progressed.`;
+  // Kubernetes' status has no field for the ReplicaSet that the condition is about.
+  const isSameSet = message.includes(`"${(sets.current ?? deployment).metadata.name}"`);
   // A completed rollout stays complete, even if pods are later lost or the Deployment is scaled.
-  const wasComplete = message === progressed && counts.replicas === counts.updatedReplicas;
+  const wasComplete = reason === completeReason && isSameSet && counts.replicas === counts.updatedReplicas;
   if (wasComplete || (sets.current && isComplete(deployment, counts)))
-    return { type, status: 'True', reason: completeReason, message: progressed };
-  const isNewRollout =
-    reason !== pausedReason &&
-    reason !== 'DeploymentResumed' &&
-    !message.includes(`"${(sets.current ?? deployment).metadata.name}"`);
+    return {
+      type,
+      status: 'True',
+      reason: completeReason,
+      message: `${subject} has successfully progressed.`,
+    };
+  const isNewRollout = reason !== pausedReason && reason !== 'DeploymentResumed' && !isSameSet;
   // The deadline must start again if a complete rollout has old pods, for example after a ReplicaSet was scaled.
   if (isProgress || isNewRollout || reason === completeReason)
     return { type, status: 'True', reason: 'ReplicaSetUpdated', message: `${subject} is progressing.` };

@@ -3,7 +3,7 @@
 import { imagePinsOf } from '../../../api/kinds/images/image-pins.ts';
 import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { Job, Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
-import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
+import { containerHealth, containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
 import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
 import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
@@ -13,6 +13,7 @@ import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import { starvedProbe } from '../../../api/meta/message-formats.ts';
 import { formatRoundedBytes, milliCpu, wholeUnits } from '../../../api/meta/quantity.ts';
+import { NextDeadline } from '../../../lib/next-deadline.ts';
 import type { Remedy } from '../diagnosis.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import type { Cause, Finding } from './finding.ts';
@@ -103,13 +104,13 @@ function faultyClaim(task: Task, graph: ObjectGraph): PersistentVolumeClaim | un
 
 /** Returns the container that the task's health is about. */
 export function failingContainer(task: Task, graph: ObjectGraph): FailingContainer | undefined {
-  const { state, reason, message = '' } = graph.health(task) ?? {};
+  const { state, reason } = graph.health(task) ?? {};
   if (state === 'Healthy' || state === 'Complete') return undefined;
   const all = containerStatusesOf(task);
+  const healthOf = (each: ContainerStatus) => containerHealth(task, each, new NextDeadline(graph.nowMs));
+  const alike = all.filter((each) => healthOf(each)?.reason === reason);
   const status =
-    all.find(({ name }) => message.replace(/^init /, '').startsWith(`container ${name} `)) ??
-    all.find((each) => each.state.waiting?.reason === reason) ??
-    all.find(({ ready }) => !ready);
+    alike.find((each) => healthOf(each)?.state === state) ?? alike[0] ?? all.find(({ ready }) => !ready);
   const spec = [...task.spec.containers, ...(task.spec.initContainers ?? [])].find(
     ({ name }) => name === status?.name,
   );
