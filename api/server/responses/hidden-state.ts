@@ -8,7 +8,7 @@
 
 import { isJsonObject } from '../../../lib/json.ts';
 import { stateAnnotations } from '../../kinds/health/reported-annotations.ts';
-import type { AnyObject } from '../../meta/object-meta.ts';
+import type { AnyObject, ObjectMeta } from '../../meta/object-meta.ts';
 import type { ApiRequest } from '../http/request.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import { wantsNormalForm } from './negotiate.ts';
@@ -26,19 +26,15 @@ export function hidesState({ served, request }: KindRequest): boolean {
   );
 }
 
-function stateOf({ metadata }: AnyObject): [key: string, value: string][] {
-  return Object.entries(metadata.annotations ?? {}).filter(([key]) => stateAnnotations.has(key));
-}
-
 /** Returns `object` itself if it has no state. */
 export function withoutState(object: AnyObject): AnyObject {
-  if (stateOf(object).length === 0) return object;
-  const { annotations = {}, ...metadata } = object.metadata;
-  const others = Object.entries(annotations).filter(([key]) => !stateAnnotations.has(key));
-  return {
-    ...object,
-    metadata: others.length > 0 ? { ...metadata, annotations: Object.fromEntries(others) } : metadata,
-  };
+  let others: Record<string, string> | undefined;
+  for (const key in object.metadata.annotations)
+    if (stateAnnotations.has(key)) delete (others ??= { ...object.metadata.annotations })[key];
+  if (!others) return object;
+  const metadata: ObjectMeta = { ...object.metadata, annotations: others };
+  if (Object.keys(others).length === 0) delete metadata.annotations;
+  return { ...object, metadata };
 }
 
 /**
@@ -51,12 +47,15 @@ export function keepHiddenState(
   old?: AnyObject,
 ): void {
   if (!hidesState(call) || !isJsonObject(written.metadata.annotations ?? {})) return;
-  for (const [key, value] of stateOf(written))
-    if (value !== old?.metadata.annotations?.[key])
+  const [sent, stored] = [written.metadata.annotations, old?.metadata.annotations];
+  const ignored = Object.keys(sent ?? {}).filter((key) => stateAnnotations.has(key));
+  for (const key of ignored)
+    if (sent?.[key] !== stored?.[key])
       call.warnings.push(
         `metadata.annotations[${key}]: the value has no effect, because Gantry manages this annotation; remove it`,
       );
-  written.metadata = withoutState(written).metadata;
-  for (const [key, value] of old ? stateOf(old) : [])
-    written.metadata.annotations = { ...written.metadata.annotations, [key]: value };
+  if (ignored.length > 0) written.metadata = withoutState(written).metadata;
+  const state = Object.entries(stored ?? {}).filter(([key]) => stateAnnotations.has(key));
+  if (state.length > 0)
+    written.metadata.annotations = { ...written.metadata.annotations, ...Object.fromEntries(state) };
 }
