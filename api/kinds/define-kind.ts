@@ -128,6 +128,12 @@ export interface Strategy<T> {
    * Mutates `object`. `old` is the stored object.
    */
   beginDeletion?: (object: T, old: T) => void;
+  /** Called if the request that begins a deletion gives a cause. Mutates `object`. */
+  recordCause?: (
+    object: T,
+    cause: string,
+    find: (kind: KindNames, key: string) => AnyObject | undefined,
+  ) => void;
   /**
    * Returns the cluster-wide resources that the object holds exclusively, such as IP addresses. In each
    * entry, `key` identifies the resource, and `field` is the field of the object that specifies it. The

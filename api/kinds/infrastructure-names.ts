@@ -2,7 +2,7 @@
  * The names and traits of the kinds for gateways, networking, storage, devices, flow control, certificates and
  * runtime classes. names.ts merges them with the other kinds.
  */
-import { appConfig, basic, declareKind, editable, type NetworkTrait, readOnly } from './traits.ts';
+import { appConfig, basic, declareKind, editable, type NetworkTrait, readOnly, returned } from './traits.ts';
 
 const namespaced = { version: 'v1', namespaced: true } as const;
 const clusterWide = { version: 'v1', namespaced: false } as const;
@@ -13,6 +13,7 @@ const devices = { ...namespaced, group: 'resource.k8s.io' } as const;
 const flowControl = { ...clusterWide, group: 'flowcontrol.apiserver.k8s.io' } as const;
 const gateways = { ...namespaced, group: 'gateway.networking.k8s.io', categories: ['gateway-api'] } as const;
 
+const driver = { ...basic, ...returned } as const;
 const routing = { ...appConfig, roles: editable('status') } as const;
 const serving = { ...routing, member: 'serving' } as const;
 const route = (forwards: Required<NetworkTrait>['forwards']) =>
@@ -43,11 +44,11 @@ export const infrastructureNames = {
   NetworkPolicy: declareKind('NetworkPolicy', { ...networking, shortNames: ['netpol'] }, appConfig),
   ServiceCIDR: declareKind('ServiceCIDR', { ...networking, namespaced: false }, basic),
   IPAddress: declareKind('IPAddress', { ...networking, namespaced: false, shortNames: ['ip'] }, basic),
-  CSINode: declareKind('CSINode', storage, basic),
-  CSIDriver: declareKind('CSIDriver', storage, basic),
-  VolumeAttachment: declareKind('VolumeAttachment', storage, basic),
+  CSINode: declareKind('CSINode', storage, driver),
+  CSIDriver: declareKind('CSIDriver', storage, driver),
+  VolumeAttachment: declareKind('VolumeAttachment', storage, driver),
   CSIStorageCapacity: declareKind('CSIStorageCapacity', { ...storage, namespaced: true }, basic),
-  VolumeAttributesClass: declareKind('VolumeAttributesClass', { ...storage, shortNames: ['vac'] }, basic),
+  VolumeAttributesClass: declareKind('VolumeAttributesClass', { ...storage, shortNames: ['vac'] }, driver),
   // No short name `vs`, which would take the name from the VirtualServices of clusters that run Istio.
   VolumeSnapshot: declareKind(
     'VolumeSnapshot',
@@ -64,10 +65,10 @@ export const infrastructureNames = {
     { ...snapshots, shortNames: ['vsclass', 'vsclasses'] },
     { ...basic, roles: readOnly() },
   ),
-  ResourceClaim: declareKind('ResourceClaim', devices, { ...basic, roles: editable('status') }),
-  ResourceClaimTemplate: declareKind('ResourceClaimTemplate', devices, { ...basic, roles: editable() }),
-  ResourceSlice: declareKind('ResourceSlice', { ...devices, namespaced: false }, basic),
-  DeviceClass: declareKind('DeviceClass', { ...devices, namespaced: false }, basic),
+  ResourceClaim: declareKind('ResourceClaim', devices, { ...driver, roles: editable('status') }),
+  ResourceClaimTemplate: declareKind('ResourceClaimTemplate', devices, { ...driver, roles: editable() }),
+  ResourceSlice: declareKind('ResourceSlice', { ...devices, namespaced: false }, driver),
+  DeviceClass: declareKind('DeviceClass', { ...devices, namespaced: false }, driver),
   FlowSchema: declareKind('FlowSchema', flowControl, basic),
   PriorityLevelConfiguration: declareKind('PriorityLevelConfiguration', flowControl, basic),
   CertificateSigningRequest: declareKind(

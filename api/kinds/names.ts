@@ -14,6 +14,7 @@ import {
   type KindNames,
   readOnly,
   replicated,
+  returned,
   type Traits,
 } from './traits.ts';
 
@@ -47,6 +48,8 @@ const autoscaling = {
 const withoutRollout = { type: 'Replicated', rollout: false } as const;
 const cron = { ...supporting, restorable: true, health: 'cron', alerts: true } as const;
 const data = { holds: 'data' } as const;
+const taskData = { ...data, ...returned, usedByTasks: 'current' } as const;
+const taskConfig = { ...appConfig, usedByTasks: 'pinned' } as const;
 const run = { holds: 'run' } as const;
 const task = { ...basic, ...run, template: { type: 'Task', path: 'spec' }, history: false } as const;
 const podSubresources = [
@@ -136,7 +139,7 @@ export const names = {
   Pod: declareKind(
     'Pod',
     { ...core, shortNames: ['po'], categories: ['all'], viewOf: { group: gantry.group, plural: 'tasks' } },
-    { ...task, health: 'pod', roles: editable(...podSubresources) },
+    { ...task, ...returned, health: 'pod', roles: editable(...podSubresources) },
   ),
   Workflow: declareKind(
     'Workflow',
@@ -197,14 +200,18 @@ export const names = {
   ImagePolicy: declareKind('ImagePolicy', gantryCluster, basic),
   StoredImage: declareKind('StoredImage', { ...gantry, categories: [] }, generated),
   // Viewers may not read Uploads, because a working directory may contain credentials.
-  Upload: declareKind('Upload', { ...gantry, categories: [] }, { ...generated, roles: hiddenFromViewers }),
+  Upload: declareKind(
+    'Upload',
+    { ...gantry, categories: [] },
+    { ...generated, usedByTasks: 'current', roles: hiddenFromViewers },
+  ),
   Framework: declareKind('Framework', { ...gantry, shortNames: ['fw'] }, managed),
   Offer: declareKind('Offer', gantryOnly, viewable),
 
   ControllerRevision: declareKind('ControllerRevision', { ...apps, categories: [] }, generated),
   // Nothing runs the template of a PodTemplate, so admission does not check it.
-  PodTemplate: declareKind('PodTemplate', core, { ...basic, restorable: true }),
-  Namespace: declareKind('Namespace', { ...coreCluster, shortNames: ['ns'] }, { ...viewable, ...data }),
+  PodTemplate: declareKind('PodTemplate', core, { ...basic, ...returned, restorable: true }),
+  Namespace: declareKind('Namespace', { ...coreCluster, shortNames: ['ns'] }, { ...viewable, ...taskData }),
   Node: declareKind(
     'Node',
     { ...coreCluster, shortNames: ['no'] },
@@ -219,26 +226,27 @@ export const names = {
   ResourceQuota: declareKind(
     'ResourceQuota',
     { ...core, shortNames: ['quota'] },
-    { ...basic, roles: readOnly('status'), affectsScheduling: true },
+    { ...basic, ...returned, roles: readOnly('status'), affectsScheduling: true },
   ),
   LimitRange: declareKind(
     'LimitRange',
     { ...core, shortNames: ['limits'] },
     { ...viewable, restorable: true, affectsScheduling: true },
   ),
-  ConfigMap: declareKind('ConfigMap', { ...core, shortNames: ['cm'] }, appConfig),
+  ConfigMap: declareKind('ConfigMap', { ...core, shortNames: ['cm'] }, taskConfig),
   // Editors may read Secrets and request tokens, because the tasks that they run can obtain both anyway.
-  Secret: declareKind('Secret', core, { ...appConfig, roles: hiddenFromViewers }),
+  Secret: declareKind('Secret', core, { ...taskConfig, roles: hiddenFromViewers }),
   ServiceAccount: declareKind(
     'ServiceAccount',
     { ...core, shortNames: ['sa'] },
-    { ...appConfig, roles: editable('token') },
+    { ...appConfig, ...returned, roles: editable('token') },
   ),
   Service: declareKind(
     'Service',
     { ...core, shortNames: ['svc'], categories: ['all'] },
     {
       ...appConfig,
+      ...returned,
       health: 'service',
       member: 'supporting',
       network: { type: 'Service' },
@@ -249,17 +257,17 @@ export const names = {
   PersistentVolume: declareKind(
     'PersistentVolume',
     { ...coreCluster, shortNames: ['pv'] },
-    { ...basic, ...data, health: 'volume' },
+    { ...basic, ...data, ...returned, health: 'volume' },
   ),
   PersistentVolumeClaim: declareKind(
     'PersistentVolumeClaim',
     { ...core, shortNames: ['pvc'] },
-    { ...basic, ...data, health: 'claim', member: 'supporting', roles: editable() },
+    { ...basic, ...taskData, health: 'claim', member: 'supporting', roles: editable() },
   ),
   StorageClass: declareKind(
     'StorageClass',
     { ...coreCluster, group: 'storage.k8s.io', shortNames: ['sc'] },
-    basic,
+    { ...basic, ...returned },
   ),
   EndpointSlice: declareKind('EndpointSlice', { ...v1, group: 'discovery.k8s.io' }, generated),
   Lease: declareKind(

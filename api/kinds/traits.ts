@@ -60,6 +60,10 @@ export interface Traits {
   alerts: boolean;
   /** Whether the API server stores previous versions. It does not for objects that programs generate in bulk. */
   history: boolean;
+  /** Set if a node may read only the objects that its tasks use. Tasks can use a `pinned` one as of an earlier revision. */
+  usedByTasks?: 'current' | 'pinned';
+  /** Set for the older kinds whose deletion Kubernetes answers with the object, and not with a Status. */
+  returnedOnDelete?: true;
   roles: RolesTrait;
 }
 
@@ -139,6 +143,8 @@ export const basic = {
   history: true,
   roles: { read: 'cluster-admin', write: 'cluster-admin' },
 } as const satisfies Traits;
+
+export const returned = { returnedOnDelete: true } as const;
 
 /** The traits of a kind that configures an application, and that the application's team manages. */
 export const appConfig = { ...basic, restorable: true, roles: editable() } as const satisfies Traits;

@@ -35,6 +35,14 @@ it('no file lists workloads, schedules or routes without a reason', () => {
   expect(sourceFiles.filter((file) => listsKinds(textOf(file))).sort()).toEqual(Object.keys(allowed));
 });
 
-it.each(['apply', 'create', 'list', 'update', 'watch'])('the verb %s compares with no kind', (verb) => {
-  expect(textOf(`api/server/verbs/${verb}.ts`)).not.toMatch(/\bnames\.[A-Z]|\.(kind|plural) [!=]== '/);
+/** The dispatch table, the handlers of particular kinds' subresources, and the errors about Jobs and Pods. */
+const kindSpecificVerbs =
+  'eviction image-peers job-group-hints log node-removal pod-errors proxy resize table token';
+
+it('no verb that kinds share names a kind', () => {
+  const namesKind = /\bnames\.[A-Z]|\.(kind|plural) [!=]== '|'[\w.]*\/[a-z]+s'/;
+  const files = sourceFiles.filter(
+    (file) => file.startsWith('api/server/verbs/') && namesKind.test(textOf(file)),
+  );
+  expect(files.sort()).toEqual(kindSpecificVerbs.split(' ').map((name) => `api/server/verbs/${name}.ts`));
 });

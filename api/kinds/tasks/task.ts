@@ -31,6 +31,7 @@ import { preserveResizeConditions } from './task-resize.ts';
 import { type Task, type TaskSpec, taskShape } from './task-schema.ts';
 import { addedGateCauses, defaultTemplateSpec, validateTemplateSpec } from './task-spec.ts';
 import { specWarnings } from './task-warnings.ts';
+import { terminationCauseAnnotation } from './termination-cause.ts';
 
 export type { ContainerState, ContainerStatus, Pending, Task, TaskSpec, TaskStatus } from './task-schema.ts';
 export { isTerminal, type TaskPhase, taskPhases, taskTransitions };
@@ -75,6 +76,12 @@ export const taskKind = defineKind<Task>({
     ),
   ],
   strategy: {
+    recordCause({ metadata, spec }, given, find) {
+      // An eviction from a cordoned node counts as a drain, whichever tool requested it.
+      const isDrain = given === 'Evicted' && find(names.Node, spec.nodeName ?? '')?.spec?.['unschedulable'];
+      const cause = isDrain ? 'Drained' : given;
+      metadata.annotations = { ...metadata.annotations, [terminationCauseAnnotation]: cause };
+    },
     admittedAnnotation: podAnnotation,
     applyDefaults: (task, old) => {
       const { spec } = task;

@@ -10,8 +10,7 @@ import type { Gateway, GatewayClass, ReferenceGrant } from '../../kinds/resource
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
-export function isNamedByGateway(cache: WatchCache, namespace: string | undefined, secret: string): boolean {
-  if (namespace === undefined) return false;
+export function isNamedByGateway(cache: WatchCache, namespace: string, secret: string): boolean {
   const classes = cache.kind(names.GatewayClass);
   const grants = [...cache.kind(names.ReferenceGrant).list({ namespace })].map((each) => each.fact(itself));
   return [...cache.kind(names.Gateway).list()].some((each) => {

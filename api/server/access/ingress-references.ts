@@ -1,17 +1,32 @@
-/**
- * Returns whether the ingress proxies may read the Secret. They may if an Ingress references the Secret for
- * TLS or basic authentication, and Gantry implements the class of that Ingress.
- */
+/** Determines which Secrets the ingress proxies may read. */
 
-import { names } from '../../kinds/names.ts';
+import { type KindNames, names } from '../../kinds/names.ts';
 import { classNameOf, ingressController, proxyMetricsSecret } from '../../kinds/networking/ingress-names.ts';
 import { interpretIngress } from '../../kinds/networking/ingress-settings.ts';
 import type { Ingress, IngressClass } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import type { User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
+import { isGranted } from './authorize.ts';
+import { isNamedByGateway } from './gateway-references.ts';
+import type { Grants } from './grants.ts';
 
-export function isNamedByIngress(cache: WatchCache, namespace: string | undefined, secret: string): boolean {
-  if (namespace === undefined) return false;
+/** A proxy may read its metrics Secret, those of the Ingresses and Gateways that it serves, and those that RBAC grants. */
+export function isHiddenFromProxy(
+  { cache, grants }: { cache: WatchCache; grants: Grants },
+  user: User,
+  { kind, namespace = '', name }: { kind: KindNames; namespace: string | undefined; name: string },
+): boolean {
+  if (kind.group !== '' || kind.plural !== 'secrets') return false;
+  return !(
+    (namespace === proxyMetricsSecret.namespace && name === proxyMetricsSecret.name) ||
+    isNamedByIngress(cache, namespace, name) ||
+    isNamedByGateway(cache, namespace, name) ||
+    isGranted({ user, verb: 'get', group: '', resource: 'secrets', namespace, name }, grants)
+  );
+}
+
+function isNamedByIngress(cache: WatchCache, namespace: string, secret: string): boolean {
   const classes = cache.kind(names.IngressClass);
   for (const ingress of cache.kind(names.Ingress).list({ namespace })) {
     const { className, secrets } = ingress.fact(ingressReferences);
@@ -25,10 +40,6 @@ export function isNamedByIngress(cache: WatchCache, namespace: string | undefine
 export function isOwnIngress(cache: WatchCache, ingress: AnyObject): boolean {
   const className = classNameOf(ingress as Ingress);
   return cache.kind(names.IngressClass).get(className)?.fact(controllerOf) === ingressController;
-}
-
-export function isProxyMetricsSecret(namespace: string | undefined, name: string): boolean {
-  return namespace === proxyMetricsSecret.namespace && name === proxyMetricsSecret.name;
 }
 
 function ingressReferences(object: AnyObject): { className: string; secrets: (string | undefined)[] } {

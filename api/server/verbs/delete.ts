@@ -4,11 +4,8 @@
  */
 
 import { nextTurn } from '../../../lib/in-turns.ts';
-import { apiVersionOf, names } from '../../kinds/names.ts';
-import { type TerminationCause, terminationCauseAnnotation } from '../../kinds/tasks/termination-cause.ts';
-import { ApiError, asApiError, hasReason, undefinedIfNotFound } from '../../meta/api-error.ts';
-import { type AnyObject, keyOf, timestamp } from '../../meta/object-meta.ts';
-import { removalOf } from '../access/removed-nodes.ts';
+import { ApiError, asApiError, undefinedIfNotFound } from '../../meta/api-error.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
 import { turnFor } from '../access/request-turns.ts';
 import { admitDeletion } from '../admission/admission.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
@@ -17,14 +14,7 @@ import { type Call, keyOfCall } from '../call.ts';
 import { deleteParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
-import { kindId } from '../objects/keys.ts';
-import {
-  checkPreconditions,
-  isDoneDeleting,
-  markDeleted,
-  notFound,
-  stampObject,
-} from '../objects/object-lifecycle.ts';
+import { checkPreconditions, isDoneDeleting, markDeleted } from '../objects/object-lifecycle.ts';
 import { listResponse } from '../responses/list-response.ts';
 import { objectResponse } from '../responses/object-response.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
@@ -128,23 +118,14 @@ export function checkDeletion(call: Call, old: AnyObject, { preconditions = {} }
 
 function decideDelete(call: Call, current: CachedObject, parameters: DeleteParameters): Change {
   const { kind } = call.served;
+  const { cache, clock } = call.backend;
   const old = current.parse();
   checkDeletion(call, old, parameters);
-  const next = markDeleted(kind, old, withGrace(call, parameters), call.backend.clock.now());
+  const next = markDeleted(kind, old, withGrace(call, parameters), clock.now());
   if (isDoneDeleting(next)) return { type: 'remove', old };
-  if (parameters.cause && old.metadata.deletionTimestamp === undefined && kindId(kind) === kindId(names.Task))
-    recordCause(call, next, parameters.cause);
+  if (parameters.cause && old.metadata.deletionTimestamp === undefined)
+    kind.strategy.recordCause?.(next, parameters.cause, (of, key) => cache.kind(of).get(key)?.read());
   return { type: 'put', object: next };
-}
-
-/** An eviction from a cordoned node counts as a drain, whichever tool requested it. Mutates `task`. */
-function recordCause({ backend }: Call, { metadata, spec }: AnyObject, cause: TerminationCause): void {
-  const node = backend.cache.kind(names.Node).get(String(spec?.['nodeName']));
-  const isDrain = cause === 'Evicted' && node?.parse().spec?.['unschedulable'] === true;
-  metadata.annotations = {
-    ...metadata.annotations,
-    [terminationCauseAnnotation]: isDrain ? 'Drained' : cause,
-  };
 }
 
 /**
@@ -155,44 +136,4 @@ function recordCause({ backend }: Call, { metadata, spec }: AnyObject, cause: Te
 function withGrace({ user }: Call, parameters: DeleteParameters): DeleteParameters {
   const knows = nodeNameOf(user) !== undefined || user.name === componentNames.controllers;
   return knows || parameters.gracePeriodSeconds !== 0 ? parameters : { ...parameters, gracePeriodSeconds: 1 };
-}
-
-/**
- * Handles POST nodes/{name}/removal, which permanently removes a node and revokes its certificates. An
- * administrator or the node itself may call it. The Node is deleted last, so an interrupted request can be
- * retried. Throws ApiError NotFound.
- */
-export async function removeNode(call: Call): Promise<ApiResponse> {
-  const { backend, path, served } = call;
-  const { name = '' } = path;
-  await backend.cache.waitUntilCurrent();
-  if (!backend.cache.kind(served.kind).get(keyOfCall(call))) throw notFound(served.kind, name);
-  await recordRemoval(call, removalOf(name, timestamp(backend.clock.now())));
-  return deleteObject(call);
-}
-
-/**
- * Revokes a removed node's certificates by recording the removal time in a ConfigMap. API servers reject
- * every certificate that was issued to the node up to that time. If an earlier node with the same name was
- * removed, its record is overwritten.
- */
-async function recordRemoval({ backend }: Call, removal: ReturnType<typeof removalOf>): Promise<void> {
-  const { kinds, objects, clock, random } = backend;
-  const { group, version, plural } = names.ConfigMap;
-  const kind = kinds.byPlural(group, version, plural)?.kind;
-  if (!kind) return;
-  const object: AnyObject = { apiVersion: apiVersionOf(kind), kind: kind.kind, ...removal };
-  stampObject(object, { nowMs: clock.now(), random });
-  try {
-    await objects.create(kind, object, { dryRun: false });
-  } catch (error) {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
-    const { data } = removal;
-    await objects.change(
-      kind,
-      keyOf(object),
-      (current) => ({ type: 'put', object: { ...current.parse(), data } }),
-      { dryRun: false },
-    );
-  }
 }

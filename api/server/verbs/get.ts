@@ -2,12 +2,10 @@
  * Handles get requests. Objects are served from the watch cache once it has reached the requested
  * resourceVersion.
  */
-import { names } from '../../kinds/names.ts';
+import { traitsOf } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { badParameter, countOf } from '../../meta/query-values.ts';
-import { isGranted } from '../access/authorize.ts';
-import { isNamedByGateway } from '../access/gateway-references.ts';
-import { isNamedByIngress, isProxyMetricsSecret } from '../access/ingress-references.ts';
+import { isHiddenFromProxy } from '../access/ingress-references.ts';
 import { isReferencedFrom } from '../access/node-references.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
@@ -15,7 +13,7 @@ import { refuseUnreadable } from '../encryption/unreadable.ts';
 import { readParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
-import { kindId, storeKey } from '../objects/keys.ts';
+import { storeKey } from '../objects/keys.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { objectResponse } from '../responses/object-response.ts';
 import { isIngressProxy, nodeNameOf } from '../user.ts';
@@ -23,18 +21,6 @@ import { warmUpTaskIndex } from '../watch/selector-warmup.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
 import { configAtRevision } from '../writes/config-history.ts';
 import { formerRevisionError, historyStartTime, readOf } from '../writes/former-namespaces.ts';
-
-/**
- * For these kinds, access is checked before NotFound is reported. Otherwise a node or an ingress proxy could
- * learn whether an object exists even though it may not read that object.
- */
-const undisclosedKinds = [
-  '/configmaps',
-  '/namespaces',
-  '/persistentvolumeclaims',
-  '/secrets',
-  'gantry.dev/uploads',
-];
 
 export async function getObject(call: Call): Promise<ApiResponse> {
   return objectResponse(call, await readObject(call));
@@ -60,12 +46,12 @@ export async function readObject(call: Call): Promise<CachedObject> {
     found && kind.conversion
       ? await call.backend.converter.read(kind, found, call.request.signal)
       : found?.keptInVersion(kind);
-  const mayDisclose = !undisclosedKinds.includes(`${kind.group}/${kind.plural}`);
-  if (!object && mayDisclose) throw notFound(kind, path.name ?? '');
+  const { namespace, name = '' } = path;
+  // For these kinds access is checked first, so that a node or proxy cannot learn whether a forbidden object exists.
+  const { usedByTasks } = traitsOf(kind);
+  if (!object && !usedByTasks) throw notFound(kind, name);
   if (nodeNameOf(user) !== undefined) {
-    // A node's access to these kinds depends on its tasks.
-    if (!mayDisclose) await warmUpTaskIndex(call.backend.cache.kind(names.Task));
-    const { namespace, name = '' } = path;
+    if (usedByTasks) await warmUpTaskIndex(call.backend.cache);
     const refusal = nodeDenialReason(user, kind, {
       verb: 'get',
       ...(object ? { old: object.read() } : {}),
@@ -74,38 +60,20 @@ export async function readObject(call: Call): Promise<CachedObject> {
     });
     if (refusal) throw forbiddenToNode(call, refusal);
   }
-  const isSecret = kind.group === '' && kind.plural === 'secrets';
-  if (isSecret && isIngressProxy(user) && !mayProxyRead(call))
+  if (isIngressProxy(user) && isHiddenFromProxy(call.backend, user, { kind, namespace, name }))
     throw forbiddenToNode(
       call,
       'the ingress proxy may only read secrets that are referenced by an Ingress or Gateway',
     );
-  if (!object) throw notFound(kind, path.name ?? '');
+  if (!object) throw notFound(kind, name);
   refuseUnreadable(kind, object);
   return object;
 }
 
-/**
- * Returns whether the ingress proxy may read a Secret. It may read its own metrics Secret, Secrets that an
- * Ingress or Gateway references, and Secrets that RBAC allows its service account to read.
- */
-function mayProxyRead({ user, path: { namespace, name = '' }, backend: { cache, grants } }: Call): boolean {
-  const place = namespace === undefined ? {} : { namespace };
-  const asked = { user, verb: 'get', group: '', resource: 'secrets', name, ...place } as const;
-  return (
-    isProxyMetricsSecret(namespace, name) ||
-    isNamedByIngress(cache, namespace, name) ||
-    isNamedByGateway(cache, namespace, name) ||
-    isGranted(asked, grants)
-  );
-}
-
-const settings = [names.ConfigMap, names.Secret].map(kindId);
-
 /** Parses the `asOf` parameter, which requests a ConfigMap or Secret as it was at an earlier revision. */
 function requestedAsOf({ query, served: { kind } }: Call): number | undefined {
   const revision = countOf(query, 'asOf');
-  if (revision !== undefined && !settings.includes(kindId(kind)))
+  if (revision !== undefined && traitsOf(kind).usedByTasks !== 'pinned')
     throw badParameter('asOf', String(revision), 'is supported only for ConfigMaps and Secrets');
   return revision;
 }

@@ -9,7 +9,6 @@ import { forbidden } from '../../kinds/causes.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { JobScale } from '../../kinds/jobs/job-scale.ts';
 import { desiredTaskCount } from '../../kinds/jobs/job-state.ts';
-import { names } from '../../kinds/names.ts';
 import type { Job } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
@@ -92,7 +91,7 @@ export function readScale(
  */
 export async function noteDemand(call: Call): Promise<ApiResponse> {
   const nowMs = call.backend.clock.now();
-  const known = call.backend.cache.kind(names.Job).get(keyOfCall(call))?.parse<Job>();
+  const known = call.backend.cache.kind(call.served.kind).get(keyOfCall(call))?.parse<Job>();
   if (!known || shouldRecordDemand(known, nowMs))
     await changeObject(call, (stored) => {
       const job = stored as Job;

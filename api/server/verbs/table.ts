@@ -1,4 +1,5 @@
 /** The dispatch table from verb and subresource to handler, shared by all kinds. */
+
 import { type KindNames, names } from '../../kinds/names.ts';
 import { workflowActions } from '../../kinds/workflows/workflow-state.ts';
 import type { Verb } from '../access/authorize.ts';
@@ -8,12 +9,13 @@ import { kindId } from '../objects/keys.ts';
 import { applyObject, applyOr, applyScale } from './apply.ts';
 import { jsonBody } from './body.ts';
 import { createObject } from './create.ts';
-import { deleteCollection, deleteObject, removeNode } from './delete.ts';
+import { deleteCollection, deleteObject } from './delete.ts';
 import { evict } from './eviction.ts';
 import { getObject } from './get.ts';
 import { imagePeers } from './image-peers.ts';
 import { listObjects } from './list.ts';
 import { taskLog } from './log.ts';
+import { removeNode } from './node-removal.ts';
 import { bindTask } from './plan.ts';
 import { proxyToNode, proxyToService, proxyToTask } from './proxy.ts';
 import { patchResize, updateResize } from './resize.ts';

@@ -9,7 +9,6 @@
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
-import { apiVersionOf, names } from '../../kinds/names.ts';
 import { ApiError, type Status } from '../../meta/api-error.ts';
 import type { Backend } from '../call.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
@@ -58,7 +57,7 @@ export async function postTransaction(
     }),
   );
   if (failure) throw failure;
-  const head = `{"kind":"TransactionResult","apiVersion":"${apiVersionOf(names.Task)}","objects":[`;
+  const head = '{"kind":"TransactionResult","apiVersion":"gantry.dev/v1","objects":[';
   const objects = answers.flatMap((answer) => [comma, answer.body as Buffer]).slice(1);
   const warnings = limitedWarningHeaders(answers.flatMap(({ headers }) => headers['warning'] ?? []));
   return bytesResponse(200, Buffer.concat([Buffer.from(head), ...objects, Buffer.from(']}')]), warnings);
@@ -138,6 +137,6 @@ function operationOf(given: unknown, field: string): Operation {
 function isObjectWrite(method: string, url: string): boolean {
   const path = parseRequestPath(url.split('?', 1)[0] ?? '');
   if (path.type === 'other' || !parts.includes(path.subresource)) return false;
-  const isVerb = path.group === names.Task.group && ['plans', 'transactions'].includes(path.resource);
+  const isVerb = path.group === 'gantry.dev' && ['plans', 'transactions'].includes(path.resource);
   return !isVerb && (method === 'POST') === (path.name === undefined);
 }

@@ -2,11 +2,13 @@
  * Parses the objects of a large collection for selectors, over many turns of the event loop. Matching is
  * synchronous and parses each object that it has not seen, which on a new server would block for seconds.
  */
+
 import { forEachInTurns } from '../../../lib/in-turns.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { KindCache } from './kind-cache.ts';
 import type { Selection } from './selection.ts';
 import { indexedKind, indexLookupOf } from './task-index.ts';
+import type { WatchCache } from './watch-cache.ts';
 
 interface Warmup {
   /** The value of the cache's change counter when the warm-up began. */
@@ -26,8 +28,8 @@ export function warmUp(cache: KindCache, selection: Selection): Promise<void> {
 }
 
 /** Resolves when the tasks are parsed, so that looking up a node's tasks in the index does not block. */
-export function warmUpTaskIndex(tasks: KindCache): Promise<void> {
-  return parseAs(tasks, indexedKind);
+export function warmUpTaskIndex(cache: WatchCache): Promise<void> {
+  return parseAs(cache.kind(indexedKind), indexedKind);
 }
 
 async function parseAs(cache: KindCache, kind: AnyKind | undefined): Promise<void> {
