@@ -1,11 +1,14 @@
 /** Handles POST nodes/{name}/removal, with which an administrator or the node itself removes a node permanently. */
+
 import { names } from '../../kinds/names.ts';
 import { undefinedIf } from '../../meta/api-error.ts';
 import { keyOf, timestamp } from '../../meta/object-meta.ts';
 import { removalOf } from '../access/removed-nodes.ts';
 import type { Call } from '../call.ts';
+import { deleteParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { notFound, stampObject } from '../objects/object-lifecycle.ts';
+import { deleteBody } from './body.ts';
 import { deleteObject } from './delete.ts';
 
 /**
@@ -15,17 +18,18 @@ import { deleteObject } from './delete.ts';
 export async function removeNode(call: Call): Promise<ApiResponse> {
   const { cache, kinds, objects, clock, random } = call.backend;
   const { name = '' } = call.path;
+  const { dryRun } = deleteParameters(call.query, deleteBody(call));
   await cache.waitUntilCurrent();
   if (!cache.kind(names.Node).get(name)) throw notFound(names.Node, name);
   const { kind } = kinds.byPlural('', 'v1', names.ConfigMap.plural)!;
   const record = { apiVersion: 'v1', kind: kind.kind, ...removalOf(name, timestamp(clock.now())) };
   stampObject(record, { nowMs: clock.now(), random });
-  if (!(await objects.create(kind, record, { dryRun: false }).catch(undefinedIf('AlreadyExists'))))
+  if (!(await objects.create(kind, record, { dryRun }).catch(undefinedIf('AlreadyExists'))))
     await objects.change(
       kind,
       keyOf(record),
       (current) => ({ type: 'put', object: { ...current.parse(), data: record.data } }),
-      { dryRun: false },
+      { dryRun },
     );
   return deleteObject(call);
 }

@@ -87,6 +87,8 @@ it('a removal revokes the certificates of a node that has joined again, but not 
   const remove = () => client.raw('/api/v1/nodes/old/removal', { method: 'POST', body: {} });
   const removedAt = async () =>
     (await client.get(ConfigMap, { namespace: 'kube-system', name: 'removed-node-old' })).data?.['removedAt'];
+  await client.raw('/api/v1/nodes/old/removal', { method: 'POST', body: { dryRun: ['All'] } });
+  await expect(removedAt()).rejects.toMatchObject({ reason: 'NotFound' });
   await remove();
   const first = await removedAt();
   await clock.advance(5000);
