@@ -14,6 +14,7 @@ import type { RestorePlan } from './restore-plan.ts';
 /** The guards see the state that results from the writes that are planned so far. */
 function surroundingsIn(plan: RestorePlan): (object: KubeObject) => Surroundings {
   const lists = new Map<string, Map<string | undefined, KubeObject[]>>();
+  const objectsOf = (id: string): KubeObject[] => plan.allAfter(id).map(({ object }) => object);
   const restore: Surroundings['restore'] = {
     existsNow: ({ metadata }) => plan.now.withUid(metadata.uid ?? '') !== undefined,
     ownerUids({ metadata }) {
@@ -25,14 +26,9 @@ function surroundingsIn(plan: RestorePlan): (object: KubeObject) => Surroundings
     restore,
     list<T extends KubeObject>(resource: Resource<T>) {
       const id = kindId(resource);
-      if (!lists.has(id)) {
-        const objects = plan.allAfter(id).map(({ object }) => object);
-        lists.set(
-          id,
-          groupBy(objects, ({ metadata }) => metadata.namespace),
-        );
-      }
-      return (lists.get(id)?.get(resource.namespaced ? namespace : undefined) ?? []) as T[];
+      const byNamespace = lists.get(id) ?? groupBy(objectsOf(id), ({ metadata }) => metadata.namespace);
+      lists.set(id, byNamespace);
+      return (byNamespace.get(resource.namespaced ? namespace : undefined) ?? []) as T[];
     },
   });
 }

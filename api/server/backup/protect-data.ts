@@ -7,7 +7,7 @@ import { artifactsFinalizer, names, storedReference } from '../../kinds/names.ts
 import type { PersistentVolume, PersistentVolumeClaim } from '../../kinds/resources.ts';
 import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import { valueAt } from '../../meta/field-path.ts';
-import { type AnyObject, type KubeObject, keyOf, type ObjectMeta } from '../../meta/object-meta.ts';
+import { keyOf } from '../../meta/object-meta.ts';
 import { walkOwnership } from '../../meta/owner-walk.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import { isDoneDeleting } from '../objects/object-lifecycle.ts';
@@ -30,12 +30,6 @@ export function protectData(
   keepArtifacts(plan);
   for (const item of [...plan.now.ofKind(claims), ...plan.now.ofKind(backups)])
     if (isDeletionUndone(item, saved, plan)) cancelDeletion(item, plan);
-}
-
-const nameOf = ({ kind, metadata }: KubeObject): string => `${kind} ${metadata.name}`;
-
-function withMetadata<T extends KubeObject>(object: T, changes: Partial<ObjectMeta>): T {
-  return { ...object, metadata: { ...object.metadata, ...changes } };
 }
 
 /**
@@ -99,7 +93,7 @@ function threatTo(claim: Item, plan: RestorePlan): string | undefined {
       : undefined;
   const custom = changedCustomResource(owners, plan);
   return custom && !plan.ends(owner)
-    ? `the operator of ${nameOf(custom.object)} may delete ${name}`
+    ? `the operator of ${custom.object.kind} ${custom.object.metadata.name} may delete ${name}`
     : undefined;
 }
 
@@ -121,9 +115,8 @@ function keepArtifacts(plan: RestorePlan): void {
     const { finalizers = [], deletionTimestamp } = write?.object.metadata ?? {};
     if (!write || write.isRemoval || item.object.metadata.deletionTimestamp) continue;
     if (!deletionTimestamp || !finalizers.includes(artifactsFinalizer)) continue;
-    const object: AnyObject = withMetadata(write.object, {
-      finalizers: finalizers.filter((name) => name !== artifactsFinalizer),
-    });
+    const others = finalizers.filter((name) => name !== artifactsFinalizer);
+    const object = { ...write.object, metadata: { ...write.object.metadata, finalizers: others } };
     const detail = 'its artifacts stay in their store';
     plan.writes.set(item.key, {
       ...write,

@@ -10,17 +10,15 @@ import { type KindNames, names, systemNamespace } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
-import type { Call } from '../call.ts';
-
-const ownKinds: readonly KindNames[] = [names.Job, names.CronJob];
+import { type Call, keyOfCall } from '../call.ts';
 
 export async function withJobGroupHints<T>(call: Call, handle: (call: Call) => Promise<T>): Promise<T> {
   if (call.verb === 'list') warnOfGantryJobs(call);
   try {
     return await handle(call);
   } catch (error) {
-    const gantryKind = hasReason(error, 'NotFound') ? gantryKindWithName(call) : undefined;
-    if (!gantryKind) throw error;
+    const gantryKind = hasReason(error, 'NotFound') ? readableGantryKind(call, 'get') : undefined;
+    if (!gantryKind || !call.backend.cache.kind(gantryKind).get(keyOfCall(call))) throw error;
     const { message, details } = error as ApiError;
     const [shortName] = gantryKind.shortNames;
     const hint = `an object with this name exists in API group ${gantryKind.group}; to see it, run: kubectl get ${shortName} ${call.path.name}`;
@@ -32,15 +30,13 @@ export async function withJobGroupHints<T>(call: Call, handle: (call: Call) => P
  * Warns that `kubectl get jobs` shows only batch/v1 Jobs, if gantry.dev Jobs exist too. The same applies to
  * CronJobs. Only kubectl gets the warning, because other clients always specify the API group.
  */
-function warnOfGantryJobs({ backend, path: { resource, namespace }, request, user, warnings }: Call): void {
-  const kind = ownKinds.find(({ plural }) => plural === resource);
-  if (!kind || !String(request.headers['user-agent']).startsWith('kubectl')) return;
-  const scope = namespace === undefined ? {} : { namespace };
-  if (!authorize({ user, verb: 'list', group: kind.group, resource, ...scope }, backend.grants).allowed)
-    return;
-  for (const object of backend.cache.kind(kind).list(scope)) {
+function warnOfGantryJobs(call: Call): void {
+  const kind = call.request.headers['user-agent']?.startsWith('kubectl') && readableGantryKind(call, 'list');
+  if (!kind) return;
+  const { resource, namespace } = call.path;
+  for (const object of call.backend.cache.kind(kind).list({ namespace })) {
     if (!object.fact(isUsersOwn)) continue;
-    warnings.push(
+    call.warnings.push(
       `this list contains only ${resource}.batch; to list the ${resource}.${kind.group} that also exist, run: kubectl get ${kind.shortNames[0]}`,
     );
     return;
@@ -58,18 +54,10 @@ function isUsersOwn(object: AnyObject): boolean {
     : object.metadata.namespace !== systemNamespace;
 }
 
-/**
- * Decides whether a NotFound error for a batch/v1 Job or CronJob should point the user to a gantry.dev object
- * with the same name. Returns the kind of that object if it exists and the user may read it.
- */
-function gantryKindWithName({
-  backend,
-  path: { resource, namespace, name },
-  user,
-}: Call): KindNames | undefined {
-  const kind = ownKinds.find(({ plural }) => plural === resource);
-  if (!kind || namespace === undefined || name === undefined) return undefined;
-  if (!backend.cache.kind(kind).get(`${namespace}/${name}`)) return undefined;
-  const asked = { user, verb: 'get', group: kind.group, resource, namespace, name };
-  return authorize(asked, backend.grants).allowed ? kind : undefined;
+/** Returns the gantry.dev kind with the plural of the request, if the user may use `verb` on it in the same place. */
+function readableGantryKind({ backend, path, user }: Call, verb: 'get' | 'list'): KindNames | undefined {
+  const { resource, namespace, name } = path;
+  const kind = [names.Job, names.CronJob].find(({ plural }) => plural === resource);
+  const asked = { user, verb, group: names.Job.group, resource, namespace, name };
+  return kind && authorize(asked, backend.grants).allowed ? kind : undefined;
 }

@@ -136,21 +136,19 @@ function storeChange(call: Call, propose: Proposal, track: Track): Promise<Chang
   const key = keyOfCall(call);
   const options = { dryRun, author: authorOf(call), user: call.user };
   const review = reviewOf(call, 'UPDATE');
-  const decideSlowly = async (current: CachedObject): Promise<Change> => {
-    if (review) return decideReviewed(call, current, { propose, track, review });
+  const updateOf = (current: CachedObject): ProposedUpdate => {
     const old = current.parse();
-    return decideVerified(call, { old, proposed: proposedOf(call, old, propose), track });
+    return { old, proposed: proposedOf(call, old, propose), track };
   };
+  const decideSlowly = async (current: CachedObject): Promise<Change> =>
+    review ? decideReviewed(call, updateOf(current), review) : decideVerified(call, updateOf(current));
   if (backend.cache.isComputed(served.kind)) return changeEndpoints(call, decideSlowly, options);
   if (review || hasSlowAdmission(call))
     return backend.objects.changeAfter(served.kind, key, decideSlowly, options);
   return backend.objects.change(
     served.kind,
     key,
-    (current) => {
-      const old = current.parse();
-      return decideChange(call, { old, proposed: proposedOf(call, old, propose), track });
-    },
+    (current) => decideChange(call, updateOf(current)),
     options,
   );
 }
@@ -209,14 +207,9 @@ function decideChange(call: Call, { old, proposed, track }: ProposedUpdate): Cha
  * object as it would be after the update, with defaults filled in. Mutating admission runs first, then the
  * built-in validation, and then validating admission.
  */
-async function decideReviewed(
-  call: Call,
-  current: CachedObject,
-  { propose, track, review }: { propose: Proposal; track: Track; review: Review },
-): Promise<Change> {
+async function decideReviewed(call: Call, update: ProposedUpdate, review: Review): Promise<Change> {
   const { served, path } = call;
-  const old = current.parse();
-  const given = proposedOf(call, old, propose);
+  const { old, proposed: given, track } = update;
   const shown = ['status', 'approval', 'retry', 'stop'].includes(path.subresource ?? '')
     ? withStatusOf(call.served.kind, given, old)
     : carryServerFields(served.kind, given, old);
