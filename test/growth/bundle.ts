@@ -8,6 +8,7 @@ import { build } from 'esbuild';
 import { parseAst } from 'vitest/node';
 import type { Json } from '../conformance/resource.ts';
 import { root } from '../structure/source-tree.ts';
+import { scale } from './meter.ts';
 
 /** Methods that take a callback are missing here, because the callback counts itself. */
 const visitsReceiver =
@@ -15,18 +16,19 @@ const visitsReceiver =
 const buildsResult = /^(slice|split|flat|flatMap|keys|values|entries|from)$/;
 const loop = /^(For|ForIn|ForOf|While|DoWhile)Statement$/;
 /** This many steps without a turn of the event loop, or a request of the editor, mean an endless loop. */
-const maxSteps = 5e7;
+const maxSteps = 5e6 * scale;
 
 const prelude = (places: string[]): string => `'use strict';
 const $steps = new Float64Array(${places.length});
 globalThis.counters = { steps: $steps, noteProgress() { $inTurn = 0; }, places: ${JSON.stringify(places)} };
 let $inTurn = 0;
-setInterval(globalThis.counters.noteProgress, 1);
+const [$immediate, $write] = [setImmediate, require('node:fs').writeSync];
+(function $turn() { $inTurn = 0; $immediate($turn).unref(); })();
 function $step(place) {
   $steps[place]++;
   if (++$inTurn < ${maxSteps}) return;
   Error.stackTraceLimit = 20;
-  console.error(new Error('endless loop').stack);
+  $write(2, new Error('endless loop').stack);
   process.exit(1);
 }
 function $visit(place, value) {
@@ -49,9 +51,15 @@ function withCounters(code: string): string {
     const place = places.length - 1;
     const [before, after] = wrapperOf(node, { parent, grandparent, place });
     if (before) insert(node.start, before);
-    const children = Object.values<Json>(node).flat();
-    for (const child of children.filter((one) => one?.type).sort((a, b) => a.start - b.start))
-      visit(child, node, parent);
+    const children: Json[] = [];
+    for (const name in node) {
+      const value = node[name];
+      if (typeof value !== 'object') continue;
+      if (value?.type) children.push(value);
+      else if (Array.isArray(value)) for (const item of value) if (item?.type) children.push(item);
+    }
+    if (children.length > 1) children.sort((a, b) => a.start - b.start);
+    for (const child of children) visit(child, node, parent);
     if (after) insert(node.end, after);
   };
   let [file, end] = ['test/', 0];

@@ -9,6 +9,7 @@ import type { Client } from '../../client/client.ts';
 import type { Json } from '../conformance/resource.ts';
 import type { ControlPlane } from '../controllers/control-plane.ts';
 import { delay } from '../simulation/kernel/kernel.ts';
+import { standsForAllKinds } from './kinds.ts';
 import { noteProgress } from './meter.ts';
 
 export interface Cluster {
@@ -79,15 +80,16 @@ export class Editor {
       path: `/${name}`,
       value,
     }));
-    const yaml = Buffer.from(`---\n${JSON.stringify(object)}`);
     const bodies = {
       'application/json': object,
-      'application/yaml': yaml,
       [protobufMediaType]: encodeProtobuf(object),
-      [mergePatch]: object,
       'application/strategic-merge-patch+json': object,
       'application/apply-patch+yaml': object,
-      'application/json-patch+json': operations,
+      ...(standsForAllKinds(kind) && {
+        'application/yaml': Buffer.from(`---\n${JSON.stringify(object)}`),
+        [mergePatch]: object,
+        'application/json-patch+json': operations,
+      }),
     };
     const codes: Record<string, number> = {};
     for (const [type, body] of Object.entries(bodies))

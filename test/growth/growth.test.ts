@@ -43,14 +43,19 @@ async function stopWorker(): Promise<void> {
 }
 
 async function reportOn(title: string): Promise<Report> {
-  worker ??= fork(join(directory, 'worker.cjs'), { execArgv: ['--max-semi-space-size=64'] });
+  worker ??= fork(join(directory, 'worker.cjs'), {
+    execArgv: ['--max-semi-space-size=64'],
+    stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
+  });
+  let stderr = '';
+  worker.stderr!.removeAllListeners('data').on('data', (text) => {
+    stderr += text;
+  });
   worker.send(title);
   const done = new AbortController();
   const [{ report, error }] = await Promise.race([
     once(worker, 'message', { signal: done.signal }),
-    once(worker, 'exit', { signal: done.signal }).then(() => [
-      { error: 'the worker ended; its stack is above' },
-    ]),
+    once(worker, 'close', { signal: done.signal }).then(() => [{ error: `the worker ended: ${stderr}` }]),
   ]);
   done.abort();
   if (error) throw new Error(error);

@@ -1,11 +1,20 @@
 /** The inputs that every kind is tried with: long lists, many objects, a cycle of owners, and too many values. */
 import type { AnyKind } from '../../api/kinds/define-kind.ts';
+import { ConfigMap, Gateway } from '../../api/kinds/resources.ts';
+import { poolRecord } from '../../api/kinds/services/load-balancer.ts';
 import type { Json } from '../conformance/resource.ts';
 import { delay } from '../simulation/kernel/kernel.ts';
 import { type Lengths, valueAt, withField } from './drafts.ts';
 import { type Cluster, Editor, type Reply } from './editor.ts';
-import { type Collection, collectionsIn, editorKinds, firstDraftOf, isTriedIn } from './kinds.ts';
-import { type Finding, fastGrowth } from './meter.ts';
+import {
+  type Collection,
+  collectionsIn,
+  editorKinds,
+  firstDraftOf,
+  isTriedIn,
+  standsForAllKinds,
+} from './kinds.ts';
+import { type Finding, fastGrowth, scale } from './meter.ts';
 import { readEverywhere } from './readers.ts';
 import { objectOf, type Sample, smallestSample, tryOut, withCollection } from './valid-drafts.ts';
 
@@ -25,8 +34,7 @@ interface Trial {
   report: Report;
 }
 
-const scale = Number(process.env['GANTRY_GROWTH_SCALE'] ?? 1);
-const sizes = { list: 300 * scale, objects: 30 * scale, cycle: 20 * scale };
+const sizes = { list: 300 * scale, objects: 30 * scale, gateways: 80, cycle: 20 * scale };
 /** Slightly fewer than the pairs in a list of 300. */
 const minSteps = 40_000;
 const listsPerObject = 10;
@@ -167,6 +175,27 @@ async function manyObjects(trial: Trial): Promise<void> {
   });
 }
 
+/** Gateways compete for node ports and addresses. Each gets a route here, and half of them get an address. */
+async function manyGateways({ cluster, author, smallest, report }: Trial): Promise<void> {
+  if (smallest.kind.kind !== Gateway.kind) return;
+  const route = await smallestSample(author, editorKinds.find(({ kind }) => kind === 'HTTPRoute')!);
+  const { client } = cluster.plane;
+  const findings = await fastGrowth('many Gateways with routes', minSteps / 5, (share) =>
+    Editor.with(cluster, async (editor) => {
+      const count = Math.round(sizes.gateways * share);
+      const data = { addresses: `198.18.0.1-198.18.0.${count >> 1}` };
+      await client.create(ConfigMap, { metadata: { ...poolRecord }, data });
+      for (const sample of [route, smallest]) await writeAll(editor, sample, count);
+      await delay(settleMs);
+      const { items } = await client.list(Gateway, { namespace: editor.namespace });
+      if (!items.some(({ status }) => status.addresses?.length && status.listeners?.[0]?.attachedRoutes))
+        throw new Error('no Gateway got an address and a route');
+      await client.delete(ConfigMap, poolRecord);
+    }),
+  );
+  report.findings.push(...findings);
+}
+
 /** The kinds that select tasks, and then the tasks themselves. */
 const dependentKinds = ['selector', 'containers'].flatMap((field) =>
   editorKinds.filter((kind) => {
@@ -205,6 +234,7 @@ async function cycleOfOwners(trial: Trial): Promise<void> {
 async function tooManyValues(trial: Trial): Promise<void> {
   const { author, smallest, report } = trial;
   const { kind } = smallest;
+  if (!standsForAllKinds(kind)) return;
   for (const { path } of ownCollections(trial)) {
     const object = objectOf({ ...smallest, draft: withField(smallest.draft, kind.schema, { path }) });
     const inner = valueAt(object, path);
@@ -229,7 +259,7 @@ export function tryKind(cluster: Cluster, kind: AnyKind): Promise<Report> {
       ({ path }) => mayWriteStatus || path[0] !== 'status',
     );
     const report: Report = { findings: [], stored: {}, refused: [] };
-    for (const input of [longLists, manyObjects, cycleOfOwners, tooManyValues])
+    for (const input of [longLists, manyObjects, manyGateways, cycleOfOwners, tooManyValues])
       await input({ cluster, author, smallest, collections, report });
     return report;
   });

@@ -51,6 +51,9 @@ export function isTriedIn(kind: AnyKind, { id, path }: Collection): boolean {
   );
 }
 
+/** Decoding that uses no schema is the same for all kinds, so it is tried with one that has every encoding. */
+export const standsForAllKinds = ({ kind }: AnyKind): boolean => kind === 'Pod';
+
 const labels = { app: 'web' };
 const podSpec = { containers: [{ name: 'n#', image: 'app:1' }] };
 const template = { metadata: { labels }, spec: podSpec };

@@ -2,6 +2,8 @@
 
 declare const counters: { steps: Float64Array; places: string[]; noteProgress(): void };
 
+export const scale = Number(process.env['GANTRY_GROWTH_SCALE'] ?? 1);
+
 export const noteProgress = (): void => counters.noteProgress();
 
 export interface Finding {
@@ -11,7 +13,7 @@ export interface Finding {
 }
 
 /** Linear work grows 10 times, sorting about 20 times, and quadratic work 100 times. */
-const maxGrowth = 55;
+const maxGrowth = 40;
 /** Code that the small input hardly reaches runs above some size, as compression does, and has no growth to compare. */
 const minSmallSteps = 200;
 

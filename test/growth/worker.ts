@@ -7,6 +7,7 @@ import { createAuthenticator } from '../../api/server/access/authenticate.ts';
 import { createApiServer } from '../../api/server/server.ts';
 import { openMemoryStore } from '../../api/store/memory-store.ts';
 import { runControllers } from '../../controllers/run-controllers.ts';
+import { Memo } from '../../lib/memo.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
 import { delay, kernel } from '../simulation/kernel/kernel.ts';
 import { logger } from '../simulation/kernel/trace.ts';
@@ -30,6 +31,8 @@ async function startCluster(): Promise<Cluster> {
   return { server, plane };
 }
 
+// A memo holds only small inputs, so it would make linear work seem to grow faster, and depend on the earlier kinds.
+Memo.prototype.get = (key, compute) => compute(key);
 Error.stackTraceLimit = 4;
 process.on('disconnect', () => process.exit());
 process.on('message', async (title: string) => {
