@@ -84,6 +84,10 @@ export class WireServer {
   async answerTo(bytes: string): Promise<string> {
     const socket = this.connect();
     socket.write(bytes);
-    return text(socket).catch(() => '');
+    // A server that has not read the whole request resets the connection after its answer.
+    let answer = '';
+    socket.on('data', (chunk) => (answer += chunk)).on('error', () => {});
+    await new Promise((resolve) => socket.once('close', resolve));
+    return answer;
   }
 }
