@@ -16,7 +16,7 @@ import type { CommandResult } from './local-cluster.ts';
 
 export async function commandInProcess(
   args: readonly string[],
-  { env, timeoutMs }: { env: Record<string, string>; timeoutMs: number },
+  { env, timeoutMs, input = '' }: { env: Record<string, string>; timeoutMs: number; input?: string },
 ): Promise<CommandResult> {
   const streams = { stdin: Readable.from([]), stdout: new PassThrough(), stderr: new PassThrough() };
   const printed = Promise.all([text(streams.stdout), text(streams.stderr)]);
@@ -29,7 +29,7 @@ export async function commandInProcess(
     clock: systemClock,
     env,
     signal: ended.signal,
-    stdin: async () => Buffer.alloc(0),
+    stdin: async () => Buffer.from(input),
     terminal: processTerminal(streams),
     setExitTimeout: () => {},
     connect: async (context, options) => {

@@ -103,8 +103,11 @@ export class LocalCluster {
 
   /** Runs the CLI and returns the result regardless of the exit code. */
   async gantry(args: string[], options?: Options): Promise<CommandResult> {
-    if (!options && !this.#alwaysStartsProgram && runsInProcess(args))
-      return commandInProcess(args, { env: this.environment, timeoutMs });
+    const { input, ...others } = options ?? { input: '' };
+    const hasOnlyManifests =
+      typeof input === 'string' && Object.keys(others).length === 0 && !(input && args[0] === 'exec');
+    if (hasOnlyManifests && !this.#alwaysStartsProgram && runsInProcess(args))
+      return commandInProcess(args, { env: this.environment, timeoutMs, input });
     const [command, ...rest] = this.#command(...args, ...(args[0] === 'up' ? offlineUnlessIsolated : []));
     const settings = { cwd: root, reject: false, timeout: timeoutMs, env: this.environment, ...options };
     return outcome(await execa(command, rest, settings));
