@@ -214,8 +214,15 @@ export function anyKind<T extends KubeObject>(kind: KindDefinition<T>): AnyKind 
   return kind as unknown as AnyKind;
 }
 
-export function defineKind<T extends KubeObject>(definition: KindDefinition<T>): KindDefinition<T> {
-  return definition;
+type KindDeclaration<T extends KubeObject> = Omit<KindDefinition<T>, 'description' | 'statusSubresource'> & {
+  /** Defaults to the description of the schema. */
+  description?: string;
+};
+
+/** Defines a built-in kind. The kind has a status subresource if its schema has a status. */
+export function defineKind<T extends KubeObject>(kind: KindDeclaration<T>): KindDefinition<T> {
+  const { description, properties } = kind.schema as { description: string; properties: object };
+  return { description, ...kind, statusSubresource: 'status' in properties };
 }
 
 /** `spec.conversion.webhook` of a CustomResourceDefinition. */

@@ -10,8 +10,13 @@ import { apiVersionOf, type KindNames } from './names.ts';
 
 type Properties = Record<string, TSchema>;
 
-export function closedObject<P extends Properties>(properties: P, options: { description?: string } = {}) {
-  return Type.Object(properties, { additionalProperties: false, ...options });
+export function closedObject<P extends Properties>(properties: P) {
+  return Type.Object(properties, { additionalProperties: false });
+}
+
+/** Returns the schema of a closed object that has a description of its own, besides those of its fields. */
+export function describedObject<P extends Properties>(description: string, properties: P) {
+  return Type.Object(properties, { additionalProperties: false, description });
 }
 
 /**
@@ -58,15 +63,12 @@ export const durationText = (description: string): TString =>
  */
 export const templateMetadata = (what: string) =>
   withDefault(
-    closedObject(
-      {
-        labels: optional(stringMap(`The labels to set on every ${what} that is created from this template.`)),
-        annotations: optional(
-          stringMap(`The annotations to set on every ${what} that is created from this template.`),
-        ),
-      },
-      { description: `The labels and annotations of each ${what}.` },
-    ),
+    describedObject(`The labels and annotations of each ${what}.`, {
+      labels: optional(stringMap(`The labels to set on every ${what} that is created from this template.`)),
+      annotations: optional(
+        stringMap(`The annotations to set on every ${what} that is created from this template.`),
+      ),
+    }),
     {},
   );
 
@@ -159,8 +161,7 @@ export const stringMap = (description: string) =>
 export const atomic = <S extends object>(schema: S): S => ({ ...schema, 'x-kubernetes-map-type': 'atomic' });
 
 /** Returns the schema of an object that is both closed and atomic, such as a reference to another object. */
-export const atomicObject: typeof closedObject = (properties, options) =>
-  atomic(closedObject(properties, options));
+export const atomicObject: typeof closedObject = (properties) => atomic(closedObject(properties));
 
 /**
  * Returns the schema extensions that tell kubectl and the API server (api/server/schema/merge-keys.ts) how to
@@ -226,80 +227,73 @@ export const objectReferenceShape = atomicObject({
  * not by this schema.
  */
 export const objectMetaShape = Type.Unsafe<ObjectMeta>(
-  closedObject(
-    {
-      name: optional(
-        text('The name of the object, unique within its namespace (or the cluster). Immutable.'),
+  describedObject("Standard object's metadata.", {
+    name: optional(text('The name of the object, unique within its namespace (or the cluster). Immutable.')),
+    generateName: optional(text('A prefix from which the server generates a unique name if name is unset.')),
+    namespace: optional(text('The namespace of the object. Defaults to "default".')),
+    uid: optional(text('The unique identifier of the object, which is never reused. Set by the server.')),
+    resourceVersion: optional(
+      text(
+        'An opaque value that changes whenever the object changes. If an update specifies it, the update fails unless it matches the stored object.',
       ),
-      generateName: optional(
-        text('A prefix from which the server generates a unique name if name is unset.'),
+    ),
+    generation: optional(
+      Type.Integer({
+        description: 'A counter that increases with every change of the spec. Set by the server.',
+      }),
+    ),
+    creationTimestamp: optional(
+      Type.Unsafe<string>({
+        anyOf: [{ type: 'string' }, { type: 'null' }],
+        description: 'CreationTimestamp is a timestamp that the server sets when it creates the object.',
+      }),
+    ),
+    deletionTimestamp: optional(
+      Type.Unsafe<string>({
+        anyOf: [{ type: 'string', format: 'date-time' }, { type: 'null' }],
+        description: 'When deletion of the object was requested. Set by the server.',
+      }),
+    ),
+    deletionGracePeriodSeconds: optional(
+      Type.Integer({
+        description: 'The number of seconds allowed for graceful termination. Set by the server.',
+      }),
+    ),
+    labels: optional(stringMap('Key-value pairs that are used to organize and select objects.')),
+    annotations: optional(
+      stringMap(
+        'Key-value pairs with arbitrary metadata for tools and people. Unlike labels, they cannot be used in selectors.',
       ),
-      namespace: optional(text('The namespace of the object. Defaults to "default".')),
-      uid: optional(text('The unique identifier of the object, which is never reused. Set by the server.')),
-      resourceVersion: optional(
-        text(
-          'An opaque value that changes whenever the object changes. If an update specifies it, the update fails unless it matches the stored object.',
-        ),
+    ),
+    ownerReferences: optional(
+      list(
+        ownerReferenceShape,
+        'The owners of this object. It is garbage collected once all of them are deleted.',
+        {
+          mapKeys: ['uid'],
+        },
       ),
-      generation: optional(
-        Type.Integer({
-          description: 'A counter that increases with every change of the spec. Set by the server.',
-        }),
-      ),
-      creationTimestamp: optional(
-        Type.Unsafe<string>({
-          anyOf: [{ type: 'string' }, { type: 'null' }],
-          description: 'CreationTimestamp is a timestamp that the server sets when it creates the object.',
-        }),
-      ),
-      deletionTimestamp: optional(
-        Type.Unsafe<string>({
-          anyOf: [{ type: 'string', format: 'date-time' }, { type: 'null' }],
-          description: 'When deletion of the object was requested. Set by the server.',
-        }),
-      ),
-      deletionGracePeriodSeconds: optional(
-        Type.Integer({
-          description: 'The number of seconds allowed for graceful termination. Set by the server.',
-        }),
-      ),
-      labels: optional(stringMap('Key-value pairs that are used to organize and select objects.')),
-      annotations: optional(
-        stringMap(
-          'Key-value pairs with arbitrary metadata for tools and people. Unlike labels, they cannot be used in selectors.',
-        ),
-      ),
-      ownerReferences: optional(
-        list(
-          ownerReferenceShape,
-          'The owners of this object. It is garbage collected once all of them are deleted.',
-          {
-            mapKeys: ['uid'],
-          },
-        ),
-      ),
-      finalizers: optional(
-        Type.Unsafe<string[]>({
-          type: 'array',
-          items: { type: 'string' },
-          maxItems: 100,
-          'x-kubernetes-list-type': 'set',
-          'x-kubernetes-patch-strategy': 'merge',
-          description:
-            'Cleanup steps that must finish before the object is removed. Each controller removes its own entry.',
-        }),
-      ),
-      managedFields: optional(
-        Type.Unsafe<NonNullable<ObjectMeta['managedFields']>>({
-          type: 'array',
-          items: { type: 'object', additionalProperties: true },
-          description: 'Records which field manager set each field of the object. Set by the server.',
-        }),
-      ),
-      selfLink: optional(text('Deprecated; not used.')),
-    },
-    { description: "Standard object's metadata." },
-  ),
+    ),
+    finalizers: optional(
+      Type.Unsafe<string[]>({
+        type: 'array',
+        items: { type: 'string' },
+        maxItems: 100,
+        'x-kubernetes-list-type': 'set',
+        'x-kubernetes-patch-strategy': 'merge',
+        description:
+          'Cleanup steps that must finish before the object is removed. Each controller removes its own entry.',
+      }),
+    ),
+    managedFields: optional(
+      Type.Unsafe<NonNullable<ObjectMeta['managedFields']>>({
+        type: 'array',
+        items: { type: 'object', additionalProperties: true },
+        description: 'Records which field manager set each field of the object. Set by the server.',
+      }),
+    ),
+    selfLink: optional(text('Deprecated; not used.')),
+  }),
 );
 
 export const conditionsShape = Type.Unsafe<Condition[]>(
@@ -327,28 +321,26 @@ export const conditionsShape = Type.Unsafe<Condition[]>(
 );
 
 /** Returns the schema of a whole object: apiVersion, kind and metadata, plus the kind's own fields. */
-export function objectShape<P extends Properties>(kindNames: KindNames, properties: P, description: string) {
-  return closedObject(
-    {
-      apiVersion: Type.Unsafe<string>({
-        type: 'string',
-        enum: [apiVersionOf(kindNames)],
-        description: 'The API group and version of this object.',
-      }),
-      kind: Type.Unsafe<string>({
-        type: 'string',
-        enum: [kindNames.kind],
-        description: 'The kind of this object.',
-      }),
-      metadata: objectMetaShape,
-      ...properties,
-    },
-    { description },
-  );
+export function objectShape<P extends Properties>(kindNames: KindNames, description: string, properties: P) {
+  return describedObject(description, {
+    apiVersion: Type.Unsafe<string>({
+      type: 'string',
+      enum: [apiVersionOf(kindNames)],
+      description: 'The API group and version of this object.',
+    }),
+    kind: Type.Unsafe<string>({
+      type: 'string',
+      enum: [kindNames.kind],
+      description: 'The kind of this object.',
+    }),
+    metadata: objectMetaShape,
+    ...properties,
+  });
 }
 
 export const labelSelectorShape = atomic(
-  closedObject(
+  describedObject(
+    'A label selector. An object matches if it satisfies both matchLabels and matchExpressions.',
     {
       matchLabels: optional(stringMap('Labels that an object must have, with exactly these values.')),
       matchExpressions: optional(
@@ -366,10 +358,6 @@ export const labelSelectorShape = atomic(
           'A list of label requirements. An object matches only if its labels satisfy all of them.',
         ),
       ),
-    },
-    {
-      description:
-        'A label selector. An object matches if it satisfies both matchLabels and matchExpressions.',
     },
   ),
 );

@@ -17,6 +17,7 @@ import { qualifiedName } from '../value-rules.ts';
 
 const namespaceShape = objectShape(
   names.Namespace,
+  'A Namespace provides a scope in which object names are unique.',
   {
     spec: withDefault(closedObject({ finalizers: optional(Type.Array(Type.String())) }), {}),
     status: withDefault(
@@ -32,7 +33,6 @@ const namespaceShape = objectShape(
       {},
     ),
   },
-  'A Namespace provides a scope in which object names are unique.',
 );
 
 export type Namespace = Static<typeof namespaceShape>;
@@ -52,9 +52,7 @@ const specCauses = rules<Namespace['spec']>({
 
 export const namespaceKind = defineKind<Namespace>({
   ...names.Namespace,
-  description: 'A Namespace provides a scope in which object names are unique.',
   schema: namespaceShape,
-  statusSubresource: true,
   // As in Kubernetes, no single request can delete every namespace.
   verbs: ['create', 'delete', 'get', 'list', 'patch', 'update', 'watch'],
   selectableFields: { 'status.phase': ({ status }) => status.phase },

@@ -2,7 +2,7 @@
 
 import Type, { type TSchema } from 'typebox';
 import {
-  closedObject,
+  describedObject,
   flag,
   list,
   objectReferenceShape,
@@ -17,7 +17,7 @@ type Fields = Record<string, TSchema>;
 export const allOptional = (fields: Fields): Fields =>
   Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, optional(field)]));
 const record = (description: string, fields: Fields): TSchema =>
-  closedObject(allOptional(fields), { description });
+  describedObject(description, allOptional(fields));
 const texts = (description: string): TSchema => list(Type.String(), description);
 const integer = (description: string): TSchema => Type.Integer({ description });
 

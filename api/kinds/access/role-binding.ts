@@ -11,8 +11,9 @@ import { ageColumn, type Column, defineKind, nameColumn, textColumn, wideOnly } 
 import { rules } from '../field-rules.ts';
 import { names } from '../names.ts';
 import {
-  atomicObject,
+  atomic,
   closedObject,
+  describedObject,
   list,
   objectShape,
   oneOf,
@@ -36,28 +37,27 @@ const members = {
     list(subjectShape, 'The users, groups and service accounts that are granted the role.'),
     [],
   ),
-  roleRef: atomicObject(
-    {
+  roleRef: atomic(
+    describedObject('The role to grant. Immutable; create a new binding to change it.', {
       apiGroup: withDefault(oneOf(['', group], 'API group of the role.'), group),
       kind: oneOf(
         ['Role', 'ClusterRole'],
         'The kind of role to grant: a Role in the same namespace, or a ClusterRole.',
       ),
       name: text('Name of the role.', { minLength: 1 }),
-    },
-    { description: 'The role to grant. Immutable; create a new binding to change it.' },
+    }),
   ),
 };
 
 const roleBindingShape = objectShape(
   names.RoleBinding,
-  members,
   'A RoleBinding grants a role to subjects within its namespace.',
+  members,
 );
 const clusterRoleBindingShape = objectShape(
   names.ClusterRoleBinding,
-  members,
   'A ClusterRoleBinding grants a ClusterRole to subjects cluster-wide.',
+  members,
 );
 
 export type RoleBinding = Static<typeof roleBindingShape>;
@@ -79,18 +79,14 @@ const columns: Column<RoleBinding | ClusterRoleBinding>[] = [
 
 export const roleBindingKind = defineKind<RoleBinding>({
   ...names.RoleBinding,
-  description: 'A RoleBinding grants a role to subjects within its namespace.',
   schema: roleBindingShape,
-  statusSubresource: false,
   columns,
   strategy: { nameError: pathSegmentError, applyDefaults: defaultGroups, validate: bindingCauses },
 });
 
 export const clusterRoleBindingKind = defineKind<ClusterRoleBinding>({
   ...names.ClusterRoleBinding,
-  description: 'A ClusterRoleBinding grants a ClusterRole to subjects cluster-wide.',
   schema: clusterRoleBindingShape,
-  statusSubresource: false,
   columns,
   strategy: {
     nameError: pathSegmentError,

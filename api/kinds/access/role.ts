@@ -8,7 +8,7 @@ import { pathSegmentError } from '../../meta/names.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { rules } from '../field-rules.ts';
 import { names } from '../names.ts';
-import { closedObject, labelSelectorShape, list, objectShape, optional, withDefault } from '../shapes.ts';
+import { describedObject, labelSelectorShape, list, objectShape, optional, withDefault } from '../shapes.ts';
 import { labelSelector } from '../value-rules.ts';
 import { policyRuleShape, ruleCauses } from './policy-rule.ts';
 
@@ -17,28 +17,23 @@ const rulesShape = withDefault(
   [],
 );
 
-const roleShape = objectShape(
-  names.Role,
-  { rules: rulesShape },
-  'A Role is a set of permissions within a namespace.',
-);
+const roleShape = objectShape(names.Role, 'A Role is a set of permissions within a namespace.', {
+  rules: rulesShape,
+});
 
 const clusterRoleShape = objectShape(
   names.ClusterRole,
+  'A ClusterRole is a set of permissions that can be granted cluster-wide or in individual namespaces.',
   {
     rules: rulesShape,
     aggregationRule: optional(
-      closedObject(
-        {
-          clusterRoleSelectors: optional(
-            list(labelSelectorShape, 'Label selectors for the ClusterRoles to aggregate.'),
-          ),
-        },
-        { description: 'Selects other ClusterRoles whose rules are aggregated into this one.' },
-      ),
+      describedObject('Selects other ClusterRoles whose rules are aggregated into this one.', {
+        clusterRoleSelectors: optional(
+          list(labelSelectorShape, 'Label selectors for the ClusterRoles to aggregate.'),
+        ),
+      }),
     ),
   },
-  'A ClusterRole is a set of permissions that can be granted cluster-wide or in individual namespaces.',
 );
 
 export type Role = Static<typeof roleShape>;
@@ -46,9 +41,7 @@ export type ClusterRole = Static<typeof clusterRoleShape>;
 
 export const roleKind = defineKind<Role>({
   ...names.Role,
-  description: 'A Role is a set of permissions within a namespace.',
   schema: roleShape,
-  statusSubresource: false,
   columns: [nameColumn, ageColumn],
   strategy: {
     nameError: pathSegmentError,
@@ -62,10 +55,7 @@ const aggregationCauses = rules<NonNullable<ClusterRole['aggregationRule']>>({
 
 export const clusterRoleKind = defineKind<ClusterRole>({
   ...names.ClusterRole,
-  description:
-    'A ClusterRole is a set of permissions that can be granted cluster-wide or in individual namespaces.',
   schema: clusterRoleShape,
-  statusSubresource: false,
   columns: [nameColumn, ageColumn],
   strategy: {
     nameError: pathSegmentError,

@@ -11,6 +11,7 @@ const secretShape = closedObject({ name: optional(text('Name of the Secret, in t
 
 const serviceAccountShape = objectShape(
   names.ServiceAccount,
+  'A ServiceAccount is an identity for programs that call the API.',
   {
     secrets: optional(
       list(objectReferenceShape, 'The Secrets associated with this service account.', { mapKeys: ['name'] }),
@@ -22,16 +23,13 @@ const serviceAccountShape = objectShape(
       ),
     ),
   },
-  'A ServiceAccount is an identity for programs that call the API.',
 );
 
 export type ServiceAccount = Static<typeof serviceAccountShape>;
 
 export const serviceAccountKind = defineKind<ServiceAccount>({
   ...names.ServiceAccount,
-  description: 'A ServiceAccount is an identity for programs that call the API.',
   schema: serviceAccountShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     integerColumn(

@@ -23,20 +23,16 @@ const webhookShape = closedObject({
   ),
 });
 
-const configurationShape = objectShape(
-  names.MutatingWebhookConfiguration,
-  { webhooks: webhooksOf(webhookShape) },
-  description,
-);
+const configurationShape = objectShape(names.MutatingWebhookConfiguration, description, {
+  webhooks: webhooksOf(webhookShape),
+});
 
 export type MutatingWebhook = Static<typeof webhookShape>;
 export type MutatingWebhookConfiguration = Static<typeof configurationShape>;
 
 export const mutatingWebhookConfigurationKind = defineKind<MutatingWebhookConfiguration>({
   ...names.MutatingWebhookConfiguration,
-  description,
   schema: configurationShape,
-  statusSubresource: false,
   columns: webhookColumns,
   strategy: { validate: ({ webhooks }) => webhookCauses(webhooks) },
 });

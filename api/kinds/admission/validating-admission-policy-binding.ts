@@ -7,8 +7,8 @@ import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts
 import { asSet } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
 import {
-  atomicObject,
-  closedObject,
+  atomic,
+  describedObject,
   labelSelectorShape,
   list,
   objectShape,
@@ -22,57 +22,47 @@ import { matchCauses, matchResourcesShape } from './match-resources.ts';
 
 const description = 'Enforces a ValidatingAdmissionPolicy on the matching requests.';
 
-const bindingShape = objectShape(
-  names.ValidatingAdmissionPolicyBinding,
-  {
-    spec: closedObject(
-      {
-        policyName: withDefault(text('The name of the ValidatingAdmissionPolicy to enforce.'), ''),
-        paramRef: optional(
-          atomicObject(
-            {
-              name: optional(text('The name of the parameter object.')),
-              namespace: optional(
-                text('The namespace of the parameter object. Defaults to the namespace of the request.'),
-              ),
-              selector: optional(labelSelectorShape),
-              parameterNotFoundAction: optional(
-                oneOf(
-                  ['Allow', 'Deny'],
-                  'Whether to allow or deny the request if no parameter object is found.',
-                ),
-              ),
-            },
-            {
-              description:
-                'Selects the parameter objects. The policy is evaluated once for each, as `params`.',
-            },
-          ),
-        ),
-        matchResources: optional(matchResourcesShape),
-        validationActions: optional(
-          asSet(
-            list(
-              oneOf(['Audit', 'Deny', 'Warn'], 'An enforcement action.'),
-              'The actions to take when a request fails validation.',
+const bindingShape = objectShape(names.ValidatingAdmissionPolicyBinding, description, {
+  spec: describedObject('The policy to enforce, and the requests that it applies to.', {
+    policyName: withDefault(text('The name of the ValidatingAdmissionPolicy to enforce.'), ''),
+    paramRef: optional(
+      atomic(
+        describedObject(
+          'Selects the parameter objects. The policy is evaluated once for each, as `params`.',
+          {
+            name: optional(text('The name of the parameter object.')),
+            namespace: optional(
+              text('The namespace of the parameter object. Defaults to the namespace of the request.'),
             ),
-          ),
+            selector: optional(labelSelectorShape),
+            parameterNotFoundAction: optional(
+              oneOf(
+                ['Allow', 'Deny'],
+                'Whether to allow or deny the request if no parameter object is found.',
+              ),
+            ),
+          },
         ),
-      },
-      { description: 'The policy to enforce, and the requests that it applies to.' },
+      ),
     ),
-  },
-  description,
-);
+    matchResources: optional(matchResourcesShape),
+    validationActions: optional(
+      asSet(
+        list(
+          oneOf(['Audit', 'Deny', 'Warn'], 'An enforcement action.'),
+          'The actions to take when a request fails validation.',
+        ),
+      ),
+    ),
+  }),
+});
 
 export type ValidatingAdmissionPolicyBinding = Static<typeof bindingShape>;
 export type ParamRef = NonNullable<ValidatingAdmissionPolicyBinding['spec']['paramRef']>;
 
 export const validatingAdmissionPolicyBindingKind = defineKind<ValidatingAdmissionPolicyBinding>({
   ...names.ValidatingAdmissionPolicyBinding,
-  description,
   schema: bindingShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     textColumn('PolicyName', 'The name of the bound policy.', ({ spec }) => spec.policyName),

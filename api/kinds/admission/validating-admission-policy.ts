@@ -13,8 +13,10 @@ import { anyValue, rules } from '../field-rules.ts';
 import { anyConditionsShape, replacedByPatch } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
 import {
+  atomic,
   atomicObject,
   closedObject,
+  describedObject,
   list,
   objectShape,
   oneOf,
@@ -44,107 +46,94 @@ import {
 const description =
   'CEL rules that validate objects before they are stored. A policy takes effect only through a binding.';
 
-const policyShape = objectShape(
-  names.ValidatingAdmissionPolicy,
-  {
-    spec: closedObject(
-      {
-        paramKind: optional(
-          atomicObject(
-            {
-              apiVersion: withDefault(text('The API group and version of the parameter objects.'), ''),
-              kind: withDefault(text('The kind of the parameter objects.'), ''),
-            },
-            { description: 'The kind of the objects that expressions can access as `params`.' },
-          ),
-        ),
-        matchConstraints: optional(matchResourcesShape),
-        matchConditions: optional(matchConditionsShape),
-        variables: optional(
-          list(
-            atomicObject({
-              name: withDefault(
-                text('The name of the variable. Expressions access it as `variables.<name>`.'),
-                '',
-              ),
-              expression: withDefault(text('A CEL expression.'), ''),
-            }),
-            'Named values that expressions can share. A variable may refer to earlier variables.',
-            { mapKeys: ['name'] },
-          ),
-        ),
-        validations: optional(
-          list(
-            closedObject({
-              expression: withDefault(
-                text('A CEL expression that must evaluate to true for the request to be admitted.'),
-                '',
-              ),
-              message: optional(text('The message to return when validation fails.')),
-              messageExpression: optional(
-                text('A CEL expression that computes the message to return when validation fails.'),
-              ),
-              reason: optional(
-                oneOf(
-                  ['Forbidden', 'Invalid', 'RequestEntityTooLarge', 'Unauthorized'],
-                  'The status reason to return when validation fails.',
-                ),
-              ),
-            }),
-            'The CEL rules that requests must satisfy.',
-          ),
-        ),
-        auditAnnotations: optional(
-          list(
-            closedObject({
-              key: text('The key of the audit annotation, which is recorded as `<policy>/<key>`.'),
-              valueExpression: withDefault(
-                text('A CEL expression that evaluates to the annotation value, or to null to omit it.'),
-                '',
-              ),
-            }),
-            'Annotations to add to the audit log entry of the request.',
-          ),
-        ),
-        failurePolicy: failurePolicyField,
-      },
-      { description: 'The validation rules and the requests that they apply to.' },
+const policyShape = objectShape(names.ValidatingAdmissionPolicy, description, {
+  spec: describedObject('The validation rules and the requests that they apply to.', {
+    paramKind: optional(
+      atomic(
+        describedObject('The kind of the objects that expressions can access as `params`.', {
+          apiVersion: withDefault(text('The API group and version of the parameter objects.'), ''),
+          kind: withDefault(text('The kind of the parameter objects.'), ''),
+        }),
+      ),
     ),
-    status: withDefault(
-      closedObject({
-        observedGeneration: optional(Type.Integer()),
-        typeChecking: optional(
-          closedObject(
-            {
-              expressionWarnings: optional(
-                list(
-                  closedObject({
-                    fieldRef: optional(text('The path of the field that holds the expression.')),
-                    warning: optional(text('The warning.')),
-                  }),
-                  'The warnings about the expressions.',
-                ),
-              ),
-            },
-            { description: 'Type checking results. Gantry does not populate this field.' },
+    matchConstraints: optional(matchResourcesShape),
+    matchConditions: optional(matchConditionsShape),
+    variables: optional(
+      list(
+        atomicObject({
+          name: withDefault(
+            text('The name of the variable. Expressions access it as `variables.<name>`.'),
+            '',
           ),
-        ),
-        conditions: optional(replacedByPatch(anyConditionsShape)),
-      }),
-      {},
+          expression: withDefault(text('A CEL expression.'), ''),
+        }),
+        'Named values that expressions can share. A variable may refer to earlier variables.',
+        { mapKeys: ['name'] },
+      ),
     ),
-  },
-  description,
-);
+    validations: optional(
+      list(
+        closedObject({
+          expression: withDefault(
+            text('A CEL expression that must evaluate to true for the request to be admitted.'),
+            '',
+          ),
+          message: optional(text('The message to return when validation fails.')),
+          messageExpression: optional(
+            text('A CEL expression that computes the message to return when validation fails.'),
+          ),
+          reason: optional(
+            oneOf(
+              ['Forbidden', 'Invalid', 'RequestEntityTooLarge', 'Unauthorized'],
+              'The status reason to return when validation fails.',
+            ),
+          ),
+        }),
+        'The CEL rules that requests must satisfy.',
+      ),
+    ),
+    auditAnnotations: optional(
+      list(
+        closedObject({
+          key: text('The key of the audit annotation, which is recorded as `<policy>/<key>`.'),
+          valueExpression: withDefault(
+            text('A CEL expression that evaluates to the annotation value, or to null to omit it.'),
+            '',
+          ),
+        }),
+        'Annotations to add to the audit log entry of the request.',
+      ),
+    ),
+    failurePolicy: failurePolicyField,
+  }),
+  status: withDefault(
+    closedObject({
+      observedGeneration: optional(Type.Integer()),
+      typeChecking: optional(
+        describedObject('Type checking results. Gantry does not populate this field.', {
+          expressionWarnings: optional(
+            list(
+              closedObject({
+                fieldRef: optional(text('The path of the field that holds the expression.')),
+                warning: optional(text('The warning.')),
+              }),
+              'The warnings about the expressions.',
+            ),
+          ),
+        }),
+      ),
+      conditions: optional(replacedByPatch(anyConditionsShape)),
+    }),
+    {},
+  ),
+});
 
 export type ValidatingAdmissionPolicy = Static<typeof policyShape>;
 type PolicySpec = ValidatingAdmissionPolicy['spec'];
 
 export const validatingAdmissionPolicyKind = defineKind<ValidatingAdmissionPolicy>({
   ...names.ValidatingAdmissionPolicy,
-  description,
   schema: policyShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     integerColumn(

@@ -10,19 +10,15 @@ import { webhookCauses, webhookColumns, webhookFields, webhooksOf } from './webh
 
 const description = 'Configures admission webhooks that accept or reject an object before it is stored.';
 
-const configurationShape = objectShape(
-  names.ValidatingWebhookConfiguration,
-  { webhooks: webhooksOf(closedObject(webhookFields)) },
-  description,
-);
+const configurationShape = objectShape(names.ValidatingWebhookConfiguration, description, {
+  webhooks: webhooksOf(closedObject(webhookFields)),
+});
 
 export type ValidatingWebhookConfiguration = Static<typeof configurationShape>;
 
 export const validatingWebhookConfigurationKind = defineKind<ValidatingWebhookConfiguration>({
   ...names.ValidatingWebhookConfiguration,
-  description,
   schema: configurationShape,
-  statusSubresource: false,
   columns: webhookColumns,
   strategy: { validate: ({ webhooks }) => webhookCauses(webhooks) },
 });

@@ -3,13 +3,24 @@
  * `status.notifications` records each notification and the result of its delivery.
  */
 import type { Static } from 'typebox';
-import { closedObject, count, list, oneOf, optional, text, time, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  count,
+  describedObject,
+  list,
+  oneOf,
+  optional,
+  text,
+  time,
+  withDefault,
+} from '../shapes.ts';
 import { alertTypes } from './alert-types.ts';
 
 const secretName = (use: string) =>
   optional(text(`The name of a Secret in the same namespace. ${use}`, { minLength: 1, maxLength: 253 }));
 
-const webhookShape = closedObject(
+const webhookShape = describedObject(
+  'Sends notifications to a webhook. The JSON body has a `text` summary, which Slack and many other chat services accept, and the individual alerts in `alarms`.',
   {
     url: optional(
       text('The http:// or https:// URL that receives each notification as a JSON POST request.', {
@@ -21,13 +32,10 @@ const webhookShape = closedObject(
       "If webhook.url is unset, the Secret's `url` key provides the URL. Every other key, such as Authorization, is sent as an HTTP header of that name.",
     ),
   },
-  {
-    description:
-      'Sends notifications to a webhook. The JSON body has a `text` summary, which Slack and many other chat services accept, and the individual alerts in `alarms`.',
-  },
 );
 
-const emailShape = closedObject(
+const emailShape = describedObject(
+  'Sends notifications by email, through the SMTP server configured in the Secret gantry-mail in the kube-system namespace.',
   {
     to: list(
       text('An email address, such as ops@example.com.', { minLength: 3, maxLength: 254 }),
@@ -38,13 +46,10 @@ const emailShape = closedObject(
       },
     ),
   },
-  {
-    description:
-      'Sends notifications by email, through the SMTP server configured in the Secret gantry-mail in the kube-system namespace.',
-  },
 );
 
-const alertmanagerShape = closedObject(
+const alertmanagerShape = describedObject(
+  'Sends alerts to a Prometheus Alertmanager, and resolves them when the problem clears.',
   {
     url: text('The base URL of the Alertmanager, such as http://alertmanager.example:9093.', {
       minLength: 1,
@@ -54,7 +59,6 @@ const alertmanagerShape = closedObject(
       'Each of its keys, except `url`, is sent to the Alertmanager as an HTTP header of that name.',
     ),
   },
-  { description: 'Sends alerts to a Prometheus Alertmanager, and resolves them when the problem clears.' },
 );
 
 const ruleShape = closedObject({
@@ -107,15 +111,12 @@ const notificationShape = closedObject({
     ),
   ),
   cause: optional(
-    closedObject(
+    describedObject(
+      'The shared cause that the message named. If attempts is unset, an earlier message about this cause had named the job, so no other was sent.',
       {
         object: text('The node or job that is the likely cause, such as node/n2 or job/db.'),
         jobs: list(text('The name of a job.'), 'The jobs that the message named as affected or at risk.'),
         endTime: optional(time('The time at which the cause no longer explained this alert.')),
-      },
-      {
-        description:
-          'The shared cause that the message named. If attempts is unset, an earlier message about this cause had named the job, so no other was sent.',
       },
     ),
   ),

@@ -7,6 +7,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  describedObject,
   durationText,
   flag,
   list,
@@ -30,7 +31,8 @@ const pathsShape = (description: string) =>
     },
   );
 
-const sourceShape = closedObject(
+const sourceShape = describedObject(
+  'The Git repository from which the cluster deploys the application. If unset, gantry apply deploys it, or it was created from a template.',
   {
     url: text('The URL of the Git repository: https://, http://, ssh://, git://, or USER@HOST:PATH.', {
       minLength: 1,
@@ -55,13 +57,10 @@ const sourceShape = closedObject(
     ),
     interval: withDefault(durationText('The time between two checks for a new commit.'), '30s'),
   },
-  {
-    description:
-      'The Git repository from which the cluster deploys the application. If unset, gantry apply deploys it, or it was created from a template.',
-  },
 );
 
-const previewsShape = closedObject(
+const previewsShape = describedObject(
+  'Deploys each matching branch into a namespace of its own, which is deleted with its volumes when the branch is.',
   {
     branches: list(
       text('A branch name, in which * matches any text.', { minLength: 1, maxLength: 255 }),
@@ -70,38 +69,31 @@ const previewsShape = closedObject(
     ),
     paths: optional(pathsShape('What a preview deploys. Defaults to spec.source.paths.')),
   },
-  {
-    description:
-      'Deploys each matching branch into a namespace of its own, which is deleted with its volumes when the branch is.',
-  },
 );
 
-const specShape = closedObject(
-  {
-    source: optional(sourceShape),
-    values: optional(stringMap('The variables of the Compose files, or the values of the Helm chart.')),
-    serviceAccountName: withDefault(
-      text('The service account with whose permissions the deployer clones, builds and applies.'),
-      deployerAccount,
+const specShape = describedObject('Where the application comes from, and how it is released.', {
+  source: optional(sourceShape),
+  values: optional(stringMap('The variables of the Compose files, or the values of the Helm chart.')),
+  serviceAccountName: withDefault(
+    text('The service account with whose permissions the deployer clones, builds and applies.'),
+    deployerAccount,
+  ),
+  timeout: withDefault(
+    durationText(
+      'How long the workloads of a release may take to become ready before the release is rolled back. The time of a staged release does not count.',
     ),
-    timeout: withDefault(
-      durationText(
-        'How long the workloads of a release may take to become ready before the release is rolled back. The time of a staged release does not count.',
-      ),
-      '10m',
+    '10m',
+  ),
+  notify: optional(notifyShape),
+  drift: withDefault(
+    oneOf(
+      ['Report', 'Revert'],
+      'What the deployer does with an object that no longer matches the running release.',
     ),
-    notify: optional(notifyShape),
-    drift: withDefault(
-      oneOf(
-        ['Report', 'Revert'],
-        'What the deployer does with an object that no longer matches the running release.',
-      ),
-      'Report',
-    ),
-    previews: optional(previewsShape),
-  },
-  { description: 'Where the application comes from, and how it is released.' },
-);
+    'Report',
+  ),
+  previews: optional(previewsShape),
+});
 
 const memberShape = closedObject({
   apiVersion: text('The API version of the object.'),
@@ -149,7 +141,8 @@ const previewShape = closedObject({
   message: optional(text('Why the preview does not run the newest commit of its branch.')),
 });
 
-const statusShape = closedObject(
+const statusShape = describedObject(
+  'The releases and objects of the application. Set by its deployer, or by gantry apply.',
   {
     observedGeneration: optional(count('The metadata.generation that the deployer has acted on.')),
     release: optional(count('The number of the last release that succeeded or was applied.')),
@@ -179,17 +172,15 @@ const statusShape = closedObject(
     notifications: optional(notificationsShape),
     conditions: optional(conditionsShape),
   },
-  { description: 'The releases and objects of the application. Set by its deployer, or by gantry apply.' },
 );
 
 export const applicationDescription =
   'A named set of objects that is deployed, pruned, rolled back and deleted as one. It can follow a Git repository.';
 
-export const applicationShape = objectShape(
-  names.Application,
-  { spec: withDefault(specShape, {}), status: withDefault(statusShape, {}) },
-  applicationDescription,
-);
+export const applicationShape = objectShape(names.Application, applicationDescription, {
+  spec: withDefault(specShape, {}),
+  status: withDefault(statusShape, {}),
+});
 
 export type Application = Static<typeof applicationShape>;
 export type ApplicationStatus = Application['status'];

@@ -12,14 +12,12 @@ import { forbidden, objectNameCauses } from '../causes.ts';
 import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { applicationFinalizer, deployerName } from './application-names.ts';
-import { type Application, applicationDescription, applicationShape } from './application-shapes.ts';
+import { type Application, applicationShape } from './application-shapes.ts';
 import { conditionTypes, currentRelease, shortCommit } from './application-state.ts';
 
 export const applicationKind = defineKind<Application>({
   ...names.Application,
-  description: applicationDescription,
   schema: applicationShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     integerColumn('Release', 'The number of the running release.', ({ status }) => status.release),

@@ -101,14 +101,11 @@ const v2Columns = autoscalerKind.columns.slice(1, -1) as readonly Column<Horizon
 
 export const autoscalerV1Kind = defineKind<OlderAutoscaler>({
   ...names.OlderAutoscaler,
-  description:
-    'Automatically adjusts the number of replicas of a workload, based on the CPU utilization of its pods.',
   schema: kindShape(
     names.OlderAutoscaler,
     'Automatically adjusts the number of replicas of a workload, based on the CPU utilization of its pods.',
     'OlderAutoscaler',
   ),
-  statusSubresource: true,
   view: { show: toV1, store: stored },
   columns: [
     nameColumn,

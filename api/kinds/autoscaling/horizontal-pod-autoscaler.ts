@@ -49,9 +49,7 @@ const description =
 
 export const autoscalerKind = defineKind<HorizontalPodAutoscaler>({
   ...names.HorizontalPodAutoscaler,
-  description,
   schema: kindShape(names.HorizontalPodAutoscaler, description),
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn(

@@ -7,6 +7,7 @@ import Type, { type Static } from 'typebox';
 import {
   closedObject,
   count,
+  describedObject,
   list,
   oneOf,
   optional,
@@ -21,7 +22,8 @@ const bounds = {
   max: optional(quantities('The maximum cpu and memory requests to recommend for a container.')),
 };
 
-export const resourcesShape = closedObject(
+export const resourcesShape = describedObject(
+  'Vertical autoscaling: recommends, and optionally applies, cpu and memory requests for the tasks based on their past usage.',
   {
     mode: withDefault(
       oneOf(
@@ -48,10 +50,6 @@ export const resourcesShape = closedObject(
       ),
     ),
   },
-  {
-    description:
-      'Vertical autoscaling: recommends, and optionally applies, cpu and memory requests for the tasks based on their past usage.',
-  },
 );
 
 const containerRecommendation = closedObject({
@@ -70,7 +68,8 @@ const containerRecommendation = closedObject({
   ),
 });
 
-export const recommendationShape = closedObject(
+export const recommendationShape = describedObject(
+  'The resource requests that the vertical autoscaler recommends for the tasks. For a Kubernetes workload such as a Deployment, status.recommendation.resources also holds a copy of the settings in its gantry.dev/resources annotation.',
   {
     containers: list(containerRecommendation, 'The recommendation for each container of the template.', {
       mapKeys: ['name'],
@@ -92,10 +91,6 @@ export const recommendationShape = closedObject(
       count('For a Batch job, the number of completed tasks whose resource usage was measured.'),
     ),
     history: optional(text('The encoded usage history of the tasks. Internal to the vertical autoscaler.')),
-  },
-  {
-    description:
-      'The resource requests that the vertical autoscaler recommends for the tasks. For a Kubernetes workload such as a Deployment, status.recommendation.resources also holds a copy of the settings in its gantry.dev/resources annotation.',
   },
 );
 

@@ -6,9 +6,9 @@ import Type, { type Static } from 'typebox';
 import { names } from '../names.ts';
 import { taintShape } from '../nodes/node.ts';
 import {
-  closedObject,
   conditionsShape,
   count,
+  describedObject,
   durationText,
   flag,
   list,
@@ -23,29 +23,27 @@ import {
   withDefault,
 } from '../shapes.ts';
 
-const templateShape = closedObject(
-  {
-    cpu: quantity('The allocatable CPU of each machine, in cores.'),
-    memory: quantity('The allocatable memory of each machine.'),
-    resources: withDefault(
-      quantities(
-        'Other allocatable resources of each machine, such as ephemeral-storage or nvidia.com/gpu. The pods resource defaults to 110. Without ephemeral-storage, the autoscaler assumes that the disk is large enough.',
-      ),
-      {},
+const templateShape = describedObject('The resources, labels and taints of each machine in the pool.', {
+  cpu: quantity('The allocatable CPU of each machine, in cores.'),
+  memory: quantity('The allocatable memory of each machine.'),
+  resources: withDefault(
+    quantities(
+      'Other allocatable resources of each machine, such as ephemeral-storage or nvidia.com/gpu. The pods resource defaults to 110. Without ephemeral-storage, the autoscaler assumes that the disk is large enough.',
     ),
-    labels: withDefault(stringMap('The labels of each node in the pool.'), {}),
-    taints: withDefault(
-      list(taintShape, 'The taints of each node in the pool.', {
-        mapKeys: ['key', 'effect'],
-        mergeKey: false,
-      }),
-      [],
-    ),
-  },
-  { description: 'The resources, labels and taints of each machine in the pool.' },
-);
+    {},
+  ),
+  labels: withDefault(stringMap('The labels of each node in the pool.'), {}),
+  taints: withDefault(
+    list(taintShape, 'The taints of each node in the pool.', {
+      mapKeys: ['key', 'effect'],
+      mergeKey: false,
+    }),
+    [],
+  ),
+});
 
-const webhookShape = closedObject(
+const webhookShape = describedObject(
+  'An HTTP endpoint that the node pool controller calls to provision or deprovision a machine. An alternative to the `command` field.',
   {
     url: text(
       'The URL to which the node pool controller sends a JSON POST request to provision or deprovision a machine. Must use https://, or http:// with a loopback address of the machine that runs the controllers.',
@@ -61,34 +59,28 @@ const webhookShape = closedObject(
       ),
     ),
   },
-  {
-    description:
-      'An HTTP endpoint that the node pool controller calls to provision or deprovision a machine. An alternative to the `command` field.',
-  },
 );
 
 const callShape = (description: string) =>
-  closedObject(
-    {
-      command: optional(
-        list(
-          Type.String({ maxLength: 4096 }),
-          "The name of a program in the controllers' --machine-providers directory, followed by its arguments. The command is not run in a shell.",
-          { minItems: 1, maxItems: 64 },
-        ),
+  describedObject(`${description} Specify exactly one of command and webhook.`, {
+    command: optional(
+      list(
+        Type.String({ maxLength: 4096 }),
+        "The name of a program in the controllers' --machine-providers directory, followed by its arguments. The command is not run in a shell.",
+        { minItems: 1, maxItems: 64 },
       ),
-      webhook: optional(webhookShape),
-      timeout: withDefault(
-        durationText(
-          'The timeout for one call to this command or webhook, such as 2m. A call that times out is retried.',
-        ),
-        '2m',
+    ),
+    webhook: optional(webhookShape),
+    timeout: withDefault(
+      durationText(
+        'The timeout for one call to this command or webhook, such as 2m. A call that times out is retried.',
       ),
-    },
-    { description: `${description} Specify exactly one of command and webhook.` },
-  );
+      '2m',
+    ),
+  });
 
-const nodePoolSpecShape = closedObject(
+const nodePoolSpecShape = describedObject(
+  'The minimum and maximum size of the pool, the resources of each machine, and how to provision and deprovision machines.',
   {
     min: withDefault(count('The minimum number of machines in the pool.', { maximum: 1000 }), 0),
     max: count(
@@ -141,15 +133,12 @@ const nodePoolSpecShape = closedObject(
       '15m',
     ),
   },
-  {
-    description:
-      'The minimum and maximum size of the pool, the resources of each machine, and how to provision and deprovision machines.',
-  },
 );
 
 const machinePhases = ['Asked', 'Arriving', 'Joined', 'Leaving', 'Returning'] as const;
 
-const machineShape = closedObject(
+const machineShape = describedObject(
+  'A machine of the pool. It is listed as soon as the pool requests it, so the provider might not have created it yet.',
   {
     id: text(
       "The machine ID that is passed to the pool's spec.provision and spec.release commands or webhooks.",
@@ -170,13 +159,10 @@ const machineShape = closedObject(
     ),
     message: optional(text('A human-readable explanation of why the machine is in its current phase.')),
   },
-  {
-    description:
-      'A machine of the pool. It is listed as soon as the pool requests it, so the provider might not have created it yet.',
-  },
 );
 
-const nodePoolStatusShape = closedObject(
+const nodePoolStatusShape = describedObject(
+  'The current and desired size of the pool, and the state of its machines.',
   {
     wanted: optional(
       count(
@@ -217,17 +203,15 @@ const nodePoolStatusShape = closedObject(
     ),
     conditions: optional(conditionsShape),
   },
-  { description: 'The current and desired size of the pool, and the state of its machines.' },
 );
 
 export const description =
   'An autoscaled group of identical machines. Machines are provisioned when tasks are pending for lack of capacity, and deprovisioned when they are idle.';
 
-export const nodePoolShape = objectShape(
-  names.NodePool,
-  { spec: nodePoolSpecShape, status: withDefault(nodePoolStatusShape, {}) },
-  description,
-);
+export const nodePoolShape = objectShape(names.NodePool, description, {
+  spec: nodePoolSpecShape,
+  status: withDefault(nodePoolStatusShape, {}),
+});
 
 export type NodePool = Static<typeof nodePoolShape>;
 export type Machine = Static<typeof machineShape>;

@@ -13,16 +13,14 @@ import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly 
 import { names, poolFinalizer } from '../names.ts';
 import { poolLabel } from '../nodes/node-labels.ts';
 import { maxPoolNameLength, nodePoolCauses } from './node-pool-rules.ts';
-import { description, type NodePool, nodePoolShape } from './node-pool-schema.ts';
+import { type NodePool, nodePoolShape } from './node-pool-schema.ts';
 import { desiredNodeCount } from './pool-size.ts';
 
 export type { Machine, NodePool, ProviderCall } from './node-pool-schema.ts';
 
 export const nodePoolKind = defineKind<NodePool>({
   ...names.NodePool,
-  description,
   schema: nodePoolShape,
-  statusSubresource: true,
   scale: {
     specReplicas: ({ spec }) => spec.min,
     statusReplicas: ({ status }) => status.nodes ?? 0,

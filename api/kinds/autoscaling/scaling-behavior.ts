@@ -4,7 +4,7 @@
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { requiredValue } from '../causes.ts';
-import { closedObject, count, list, oneOf, optional, quantity } from '../shapes.ts';
+import { closedObject, count, describedObject, list, oneOf, optional, quantity } from '../shapes.ts';
 import type { ScalingBehavior, ScalingRules } from './scaling-defaults.ts';
 
 const policyShape = closedObject({
@@ -20,36 +20,30 @@ const policyShape = closedObject({
 
 const rulesShape = (direction: string) =>
   optional(
-    closedObject(
-      {
-        stabilizationWindowSeconds: optional(
-          count(
-            'The number of seconds for which the autoscaler still considers its earlier replica count recommendations, to prevent flapping. At most 3600.',
-          ),
+    describedObject(`The rules for scaling ${direction}.`, {
+      stabilizationWindowSeconds: optional(
+        count(
+          'The number of seconds for which the autoscaler still considers its earlier replica count recommendations, to prevent flapping. At most 3600.',
         ),
-        selectPolicy: optional(
-          oneOf(
-            ['Max', 'Min', 'Disabled'],
-            'Which policy applies: the one that allows the largest change (Max) or the smallest (Min). Disabled turns off scaling in this direction. Defaults to Max.',
-          ),
+      ),
+      selectPolicy: optional(
+        oneOf(
+          ['Max', 'Min', 'Disabled'],
+          'Which policy applies: the one that allows the largest change (Max) or the smallest (Min). Disabled turns off scaling in this direction. Defaults to Max.',
         ),
-        policies: optional(list(policyShape, 'Limits on how fast the number of tasks may change.')),
-        tolerance: optional(
-          quantity(
-            'The fraction by which a metric may differ from its target without triggering scaling. Defaults to 0.1.',
-          ),
+      ),
+      policies: optional(list(policyShape, 'Limits on how fast the number of tasks may change.')),
+      tolerance: optional(
+        quantity(
+          'The fraction by which a metric may differ from its target without triggering scaling. Defaults to 0.1.',
         ),
-      },
-      { description: `The rules for scaling ${direction}.` },
-    ),
+      ),
+    }),
   );
 
-export const behaviorShape = closedObject(
+export const behaviorShape = describedObject(
+  'Controls how fast the number of tasks changes. Works like spec.behavior of a Kubernetes HorizontalPodAutoscaler.',
   { scaleUp: rulesShape('up'), scaleDown: rulesShape('down') },
-  {
-    description:
-      'Controls how fast the number of tasks changes. Works like spec.behavior of a Kubernetes HorizontalPodAutoscaler.',
-  },
 );
 
 /** Validates the scale-up and scale-down rules. `path` is the field path of `behavior` in its object. */

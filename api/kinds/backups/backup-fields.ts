@@ -5,7 +5,7 @@ import { type Condition, conditionOf } from '../../meta/conditions.ts';
 import { dnsLabelError, dnsSubdomainError } from '../../meta/names.ts';
 import { forbidden, requiredValue } from '../causes.ts';
 import type { Column } from '../define-kind.ts';
-import { closedObject, count, list, optional, text, withDefault } from '../shapes.ts';
+import { count, describedObject, list, optional, text, withDefault } from '../shapes.ts';
 import { defaultTargetName } from './backup-names.ts';
 
 const command = (description: string) =>
@@ -16,7 +16,8 @@ const command = (description: string) =>
     }),
   );
 
-const hooksShape = closedObject(
+const hooksShape = describedObject(
+  'Commands that run in a task that mounts the claim, without a shell. A command may run more than once. Setting this field requires permission to exec in the tasks of the namespace.',
   {
     before: command('The command to run before the volume is read. If it fails, the backup fails.'),
     after: command(
@@ -29,10 +30,6 @@ const hooksShape = closedObject(
       count('The number of seconds after which a command counts as failed.', { minimum: 1, maximum: 600 }),
       60,
     ),
-  },
-  {
-    description:
-      'Commands that run in a task that mounts the claim, without a shell. A command may run more than once. Setting this field requires permission to exec in the tasks of the namespace.',
   },
 );
 

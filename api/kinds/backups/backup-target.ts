@@ -8,8 +8,8 @@ import { forbidden } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
-  closedObject,
   conditionsShape,
+  describedObject,
   flag,
   list,
   objectShape,
@@ -19,62 +19,50 @@ import {
 } from '../shapes.ts';
 import { conditionColumn, nameCauses } from './backup-fields.ts';
 
-const specShape = closedObject(
+const specShape = describedObject(
+  'Where backups are stored. Set either directory or s3. The spec is immutable.',
   {
     directory: optional(
-      closedObject(
-        { path: text('The absolute path of an existing directory.', { maxLength: 1024 }) },
-        { description: 'A directory that all nodes share at the same path, such as a mounted NFS export.' },
-      ),
+      describedObject('A directory that all nodes share at the same path, such as a mounted NFS export.', {
+        path: text('The absolute path of an existing directory.', { maxLength: 1024 }),
+      }),
     ),
     s3: optional(
-      closedObject(
-        {
-          ...bucketFields,
-          instanceRole: optional(
-            flag(
-              "If true, restic gets its credentials from the instance metadata service of its node, and the Secret needs no keys. Data tasks then use the node's network.",
-            ),
+      describedObject('A bucket of an S3-compatible service.', {
+        ...bucketFields,
+        instanceRole: optional(
+          flag(
+            "If true, restic gets its credentials from the instance metadata service of its node, and the Secret needs no keys. Data tasks then use the node's network.",
           ),
-        },
-        { description: 'A bucket of an S3-compatible service.' },
-      ),
+        ),
+      }),
     ),
     secretName: text(
       'The Secret in kube-system with the key `password`, which encrypts the backups. For S3, it also has the keys `accessKeyId` and `secretAccessKey`, and can have `sessionToken`, `ca.crt`, `httpsProxy`, `httpProxy` and `noProxy`.',
     ),
   },
-  { description: 'Where backups are stored. Set either directory or s3. The spec is immutable.' },
 );
 
-const statusShape = closedObject(
-  {
-    repositoryId: optional(
-      text('The ID of the empty restic repository by which nodes recognize the target.'),
-    ),
-    checkedNodes: optional(list(text('The name of a node.'), 'The nodes that have opened the target.')),
-    secretVersion: optional(text('The resourceVersion of the Secret that the Ready condition is based on.')),
-    conditions: optional(conditionsShape),
-  },
-  { description: 'Whether nodes can open the target.' },
-);
+const statusShape = describedObject('Whether nodes can open the target.', {
+  repositoryId: optional(text('The ID of the empty restic repository by which nodes recognize the target.')),
+  checkedNodes: optional(list(text('The name of a node.'), 'The nodes that have opened the target.')),
+  secretVersion: optional(text('The resourceVersion of the Secret that the Ready condition is based on.')),
+  conditions: optional(conditionsShape),
+});
 
 const description =
   'A directory or an S3 bucket that stores the encrypted volume backups of all namespaces. Deleting it deletes no data.';
 
-const targetShape = objectShape(
-  names.BackupTarget,
-  { spec: specShape, status: withDefault(statusShape, {}) },
-  description,
-);
+const targetShape = objectShape(names.BackupTarget, description, {
+  spec: specShape,
+  status: withDefault(statusShape, {}),
+});
 
 export type BackupTarget = Static<typeof targetShape>;
 
 export const backupTargetKind = defineKind<BackupTarget>({
   ...names.BackupTarget,
-  description,
   schema: targetShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn(

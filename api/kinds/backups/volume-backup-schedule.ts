@@ -9,9 +9,9 @@ import { scheduleProblem, timeZoneProblem } from '../jobs/cron-schedule.ts';
 import { names } from '../names.ts';
 import { validateSelector } from '../selector-rules.ts';
 import {
-  closedObject,
   conditionsShape,
   count,
+  describedObject,
   flag,
   labelSelectorShape,
   objectShape,
@@ -25,14 +25,14 @@ import { backupSettings, conditionColumn, settingsCauses } from './backup-fields
 const perPeriod = (periods: string) =>
   optional(count(`Also keeps the last backup of each of this many ${periods} that have a backup.`));
 
-const retentionShape = closedObject(
+const retentionShape = describedObject(
+  'Which completed backups of each claim to keep. The schedule deletes the others.',
   {
     last: withDefault(count('The number of newest backups to keep; at least 1.'), 7),
     daily: perPeriod('days'),
     weekly: perPeriod('weeks (Monday to Sunday)'),
     monthly: perPeriod('months'),
   },
-  { description: 'Which completed backups of each claim to keep. The schedule deletes the others.' },
 );
 
 /** The fields of the spec other than the selector. A Compose service sets them in `x-gantry.backup`. */
@@ -48,43 +48,34 @@ export const backupScheduleFields = {
   notify: optional(notifyShape),
 };
 
-const specShape = closedObject(
-  {
-    ...backupScheduleFields,
-    claimSelector: optional({
-      ...labelSelectorShape,
-      description: 'The labels of the claims to back up. If unset, all claims of the namespace are selected.',
-    } as typeof labelSelectorShape),
-  },
-  { description: 'Which claims to back up, when, and how long to keep the backups.' },
-);
+const specShape = describedObject('Which claims to back up, when, and how long to keep the backups.', {
+  ...backupScheduleFields,
+  claimSelector: optional({
+    ...labelSelectorShape,
+    description: 'The labels of the claims to back up. If unset, all claims of the namespace are selected.',
+  } as typeof labelSelectorShape),
+});
 
-const statusShape = closedObject(
-  {
-    lastScheduleTime: optional(time('The last scheduled time for which backups were created.')),
-    conditions: optional(conditionsShape),
-    notifications: optional(notificationsShape),
-  },
-  { description: 'Whether the backups succeed and are on time.' },
-);
+const statusShape = describedObject('Whether the backups succeed and are on time.', {
+  lastScheduleTime: optional(time('The last scheduled time for which backups were created.')),
+  conditions: optional(conditionsShape),
+  notifications: optional(notificationsShape),
+});
 
 const description =
   'Backs up PersistentVolumeClaims on a schedule, and deletes expired backups. Deleting the schedule keeps its backups.';
 
-const scheduleShape = objectShape(
-  names.VolumeBackupSchedule,
-  { spec: specShape, status: withDefault(statusShape, {}) },
-  description,
-);
+const scheduleShape = objectShape(names.VolumeBackupSchedule, description, {
+  spec: specShape,
+  status: withDefault(statusShape, {}),
+});
 
 export type VolumeBackupSchedule = Static<typeof scheduleShape>;
 export type BackupSchedule = VolumeBackupSchedule['spec'];
 
 export const volumeBackupScheduleKind = defineKind<VolumeBackupSchedule>({
   ...names.VolumeBackupSchedule,
-  description,
   schema: scheduleShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn('Schedule', 'When to back up.', ({ spec }) => spec.schedule),

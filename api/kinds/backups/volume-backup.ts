@@ -11,9 +11,9 @@ import { formatMebibytes } from '../../meta/quantity.ts';
 import { ageColumn, type Column, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
-  closedObject,
   conditionsShape,
   count,
+  describedObject,
   flag,
   objectShape,
   oneOf,
@@ -36,7 +36,8 @@ import { backupFinalizer, directoryPattern } from './backup-names.ts';
 
 const bytes = (description: string) => optional(count(description, { maximum: Number.MAX_SAFE_INTEGER }));
 
-const claimShape = closedObject(
+const claimShape = describedObject(
+  'The claim at the time of the backup. A restore uses its settings as defaults.',
   {
     storage: quantity('The size that the claim requested.'),
     accessModes: accessModesShape,
@@ -46,14 +47,14 @@ const claimShape = closedObject(
     volumeName: optional(text('The PersistentVolume that was read.')),
     startedEmpty: optional(flag('Whether that volume was created for the claim without a data source.')),
   },
-  { description: 'The claim at the time of the backup. A restore uses its settings as defaults.' },
 );
 
 const restoreBytes = bytes(
   'The space that the files take when they are restored. It includes the holes of sparse files if restic is older than 0.15.',
 );
 
-const sourceShape = closedObject(
+const sourceShape = describedObject(
+  "An existing backup to import instead of making a new one. Gantry never deletes its data. Setting this field requires permission to update the BackupTarget; 'gantry volume backup-target --import' sets it.",
   {
     directory: text("The directory in the target that has the claim's repository.", {
       pattern: directoryPattern,
@@ -67,57 +68,46 @@ const sourceShape = closedObject(
     restoreBytes,
     claim: optional(claimShape),
   },
-  {
-    description:
-      "An existing backup to import instead of making a new one. Gantry never deletes its data. Setting this field requires permission to update the BackupTarget; 'gantry volume backup-target --import' sets it.",
-  },
 );
 
-const specShape = closedObject(
-  {
-    claimName: text('The PersistentVolumeClaim to back up, in the same namespace.'),
-    ...backupSettings,
-    source: optional(sourceShape),
-  },
-  { description: 'What to back up, and where. The spec is immutable.' },
-);
+const specShape = describedObject('What to back up, and where. The spec is immutable.', {
+  claimName: text('The PersistentVolumeClaim to back up, in the same namespace.'),
+  ...backupSettings,
+  source: optional(sourceShape),
+});
 
-const statusShape = closedObject(
-  {
-    phase: withDefault(
-      oneOf(
-        ['Pending', 'Preparing', 'Running', 'Completed', 'Failed', 'Unknown', 'Missing'],
-        'The progress of the backup. Only a Completed backup can be restored. A restored or imported backup is Unknown until its target confirms it, and Missing if the target does not hold it. The Ready condition explains the phase.',
-      ),
-      'Pending',
+const statusShape = describedObject('The progress and the result of the backup.', {
+  phase: withDefault(
+    oneOf(
+      ['Pending', 'Preparing', 'Running', 'Completed', 'Failed', 'Unknown', 'Missing'],
+      'The progress of the backup. Only a Completed backup can be restored. A restored or imported backup is Unknown until its target confirms it, and Missing if the target does not hold it. The Ready condition explains the phase.',
     ),
-    startTime: optional(time('When the backup started to read the volume.')),
-    completionTime: optional(time('When the backup completed or failed.')),
-    sizeBytes: bytes('The total size of the files in the backup.'),
-    restoreBytes,
-    addedBytes: bytes('The amount of new data that the backup sent to the target, before compression.'),
-    repositoryBytes: bytes(
-      'The space that all backups of the claim take in the target, which counts against the quota gantry.dev/backup-storage. Only the newest of them has this field.',
-    ),
-    verifiedPercent: optional(
-      count("The share of the claim's stored data that was read back and found intact after the backup."),
-    ),
-    snapshotId: optional(text('The ID of the restic snapshot, for use with restic itself.')),
-    claim: optional(claimShape),
-    hookTask: optional(text('The task in which the hooks run. It is cleared once the after hook has run.')),
-    conditions: optional(conditionsShape),
-  },
-  { description: 'The progress and the result of the backup.' },
-);
+    'Pending',
+  ),
+  startTime: optional(time('When the backup started to read the volume.')),
+  completionTime: optional(time('When the backup completed or failed.')),
+  sizeBytes: bytes('The total size of the files in the backup.'),
+  restoreBytes,
+  addedBytes: bytes('The amount of new data that the backup sent to the target, before compression.'),
+  repositoryBytes: bytes(
+    'The space that all backups of the claim take in the target, which counts against the quota gantry.dev/backup-storage. Only the newest of them has this field.',
+  ),
+  verifiedPercent: optional(
+    count("The share of the claim's stored data that was read back and found intact after the backup."),
+  ),
+  snapshotId: optional(text('The ID of the restic snapshot, for use with restic itself.')),
+  claim: optional(claimShape),
+  hookTask: optional(text('The task in which the hooks run. It is cleared once the after hook has run.')),
+  conditions: optional(conditionsShape),
+});
 
 const description =
   'An incremental, encrypted backup of one PersistentVolumeClaim. Deleting it deletes its data from the target, unless it was imported.';
 
-const backupShape = objectShape(
-  names.VolumeBackup,
-  { spec: specShape, status: withDefault(statusShape, {}) },
-  description,
-);
+const backupShape = objectShape(names.VolumeBackup, description, {
+  spec: specShape,
+  status: withDefault(statusShape, {}),
+});
 
 export type VolumeBackup = Static<typeof backupShape>;
 
@@ -128,9 +118,7 @@ const sizeColumn = (name: string, field: 'sizeBytes' | 'addedBytes'): Column<Vol
 
 export const volumeBackupKind = defineKind<VolumeBackup>({
   ...names.VolumeBackup,
-  description,
   schema: backupShape,
-  statusSubresource: true,
   selectableFields: { 'spec.claimName': ({ spec }) => spec.claimName },
   columns: [
     nameColumn,

@@ -22,11 +22,9 @@ const condition = closedObject({
   message: optional(Type.String()),
   error: optional(Type.String()),
 });
-const shape = objectShape(
-  names,
-  { conditions: list(condition, 'The conditions of the component. The only type is Healthy.') },
-  'The health of a control plane component.',
-);
+const shape = objectShape(names, 'The health of a control plane component.', {
+  conditions: list(condition, 'The conditions of the component. The only type is Healthy.'),
+});
 
 export type ComponentStatus = Static<typeof shape>;
 
@@ -35,10 +33,8 @@ const healthOf = ({ conditions }: ComponentStatus) => conditions[0];
 export const componentStatusKind = anyKind(
   defineKind<ComponentStatus>({
     ...names,
-    description: 'The health of a control plane component.',
     verbs: ['get', 'list'],
     schema: shape,
-    statusSubresource: false,
     columns: [
       nameColumn,
       textColumn('Status', 'Whether the component is healthy.', (component) =>

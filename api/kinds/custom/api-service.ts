@@ -11,57 +11,49 @@ import { caBundleCauses } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { anyConditionsShape } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
-import { closedObject, flag, objectShape, optional, text, withDefault } from '../shapes.ts';
+import { closedObject, describedObject, flag, objectShape, optional, text, withDefault } from '../shapes.ts';
 import { dnsSubdomain, letterFirstLabel } from '../value-rules.ts';
 import { servicePort } from './client-config.ts';
 
 const apiServiceShape = objectShape(
   names.APIService,
+  'An APIService registers the server that handles a version of an API group.',
   {
-    spec: closedObject(
-      {
-        group: withDefault(text('The API group.'), ''),
-        version: withDefault(text('The API version within the group.'), ''),
-        service: optional(
-          closedObject(
-            {
-              namespace: withDefault(text('The namespace of the Service.'), ''),
-              name: withDefault(text('The name of the Service.'), ''),
-              port: withDefault(
-                Type.Integer({ description: 'The port of the Service that requests are sent to.' }),
-                servicePort,
-              ),
-            },
-            {
-              description:
-                'The Service of the extension API server. If unset, the group version is served locally.',
-            },
-          ),
+    spec: describedObject('The group version and the server that handles it.', {
+      group: withDefault(text('The API group.'), ''),
+      version: withDefault(text('The API version within the group.'), ''),
+      service: optional(
+        describedObject(
+          'The Service of the extension API server. If unset, the group version is served locally.',
+          {
+            namespace: withDefault(text('The namespace of the Service.'), ''),
+            name: withDefault(text('The name of the Service.'), ''),
+            port: withDefault(
+              Type.Integer({ description: 'The port of the Service that requests are sent to.' }),
+              servicePort,
+            ),
+          },
         ),
-        caBundle: optional(
-          text('Base64-encoded PEM CA certificates used to verify the extension API server.'),
-        ),
-        insecureSkipTLSVerify: optional(
-          flag('Whether to skip verification of the certificate of the extension API server.'),
-        ),
-        groupPriorityMinimum: withDefault(
-          Type.Integer({
-            description: 'The priority of the group. Groups with higher values are listed first.',
-          }),
-          0,
-        ),
-        versionPriority: withDefault(
-          Type.Integer({
-            description: 'The priority of the version in its group. Higher values are listed first.',
-          }),
-          0,
-        ),
-      },
-      { description: 'The group version and the server that handles it.' },
-    ),
+      ),
+      caBundle: optional(text('Base64-encoded PEM CA certificates used to verify the extension API server.')),
+      insecureSkipTLSVerify: optional(
+        flag('Whether to skip verification of the certificate of the extension API server.'),
+      ),
+      groupPriorityMinimum: withDefault(
+        Type.Integer({
+          description: 'The priority of the group. Groups with higher values are listed first.',
+        }),
+        0,
+      ),
+      versionPriority: withDefault(
+        Type.Integer({
+          description: 'The priority of the version in its group. Higher values are listed first.',
+        }),
+        0,
+      ),
+    }),
     status: withDefault(closedObject({ conditions: optional(anyConditionsShape) }), {}),
   },
-  'An APIService registers the server that handles a version of an API group.',
 );
 
 export type APIService = Static<typeof apiServiceShape>;
@@ -77,9 +69,7 @@ export const localCondition = {
 
 export const apiServiceKind = defineKind<APIService>({
   ...names.APIService,
-  description: 'An APIService registers the server that handles a version of an API group.',
   schema: apiServiceShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn(

@@ -8,13 +8,14 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { caBundleCauses } from '../causes.ts';
 import { rules } from '../field-rules.ts';
 import { exactText } from '../kubernetes-shapes.ts';
-import { closedObject, optional, text, withDefault } from '../shapes.ts';
+import { closedObject, describedObject, optional, text, withDefault } from '../shapes.ts';
 import { dnsSubdomain, letterFirstLabel, unique } from '../value-rules.ts';
 
 /** The default port of a webhook's Service. */
 export const servicePort = 443;
 
-export const clientConfigShape = closedObject(
+export const clientConfigShape = describedObject(
+  'How to reach the webhook. Specify exactly one of url and service.',
   {
     url: optional(exactText('The URL that the API server calls, in the form https://host[:port][/path].')),
     service: optional(
@@ -34,7 +35,6 @@ export const clientConfigShape = closedObject(
       ),
     ),
   },
-  { description: 'How to reach the webhook. Specify exactly one of url and service.' },
 );
 
 export type ClientConfig = Static<typeof clientConfigShape>;

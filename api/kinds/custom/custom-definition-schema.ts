@@ -4,7 +4,17 @@ import type { Static } from 'typebox';
 import Type from 'typebox';
 import { anyConditionsShape, exactText, knownFields, replacedByPatch } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
-import { closedObject, flag, list, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  describedObject,
+  flag,
+  list,
+  objectShape,
+  oneOf,
+  optional,
+  text,
+  withDefault,
+} from '../shapes.ts';
 import { clientConfigShape } from './client-config.ts';
 import { type CustomSchema, keywordsShape } from './custom-schema.ts';
 
@@ -40,25 +50,19 @@ const columnShape = closedObject({
 
 const subresourcesShape = closedObject({
   status: optional(
-    closedObject(
+    describedObject(
+      'Enables the /status subresource, so that status is updated separately from the rest of the object.',
       {},
-      {
-        description:
-          'Enables the /status subresource, so that status is updated separately from the rest of the object.',
-      },
     ),
   ),
   scale: optional(
-    closedObject(
-      {
-        specReplicasPath: text('The JSON path of the desired replica count, under .spec.'),
-        statusReplicasPath: text('The JSON path of the observed replica count, under .status.'),
-        labelSelectorPath: optional(
-          text('The JSON path of the field that holds the label selector as a string.'),
-        ),
-      },
-      { description: 'Enables the /scale subresource, which kubectl scale uses.' },
-    ),
+    describedObject('Enables the /scale subresource, which kubectl scale uses.', {
+      specReplicasPath: text('The JSON path of the desired replica count, under .spec.'),
+      statusReplicasPath: text('The JSON path of the observed replica count, under .status.'),
+      labelSelectorPath: optional(
+        text('The JSON path of the field that holds the label selector as a string.'),
+      ),
+    }),
   ),
 });
 
@@ -71,19 +75,16 @@ const versionShape = closedObject({
   ),
   deprecated: optional(flag('Whether this version is deprecated.')),
   deprecationWarning: optional(exactText('The warning for clients that use this deprecated version.')),
-  schema: closedObject(
-    {
-      openAPIV3Schema: Object.assign(
-        Type.Unsafe<CustomSchema>({
-          type: 'object',
-          additionalProperties: true,
-          description: 'The structural schema of the kind.',
-        }),
-        { [knownFields]: keywordsShape() } as object,
-      ),
-    },
-    { description: 'The schema used to validate objects of this version.' },
-  ),
+  schema: describedObject('The schema used to validate objects of this version.', {
+    openAPIV3Schema: Object.assign(
+      Type.Unsafe<CustomSchema>({
+        type: 'object',
+        additionalProperties: true,
+        description: 'The structural schema of the kind.',
+      }),
+      { [knownFields]: keywordsShape() } as object,
+    ),
+  }),
   subresources: optional(subresourcesShape),
   additionalPrinterColumns: optional(
     list(columnShape, 'Additional columns in table output, shown after the name.'),
@@ -98,55 +99,46 @@ const versionShape = closedObject({
 
 export const definitionShape = objectShape(
   names.CustomResourceDefinition,
+  'A CustomResourceDefinition adds a user-defined resource type to the API.',
   {
-    spec: closedObject(
-      {
-        group: text('API group, such as example.com.'),
-        names: namesShape,
-        scope: oneOf(['Namespaced', 'Cluster'], 'Whether objects are namespaced or cluster-scoped.'),
-        versions: list(versionShape, 'The API versions of the custom resource, each with its schema.', {
-          minItems: 1,
-          maxItems: 50,
-        }),
-        conversion: withDefault(
-          closedObject({
-            strategy: oneOf(
-              ['None', 'Webhook'],
-              'How to convert between versions. None changes only apiVersion; Webhook calls a conversion webhook.',
-            ),
-            webhook: optional(
-              closedObject(
-                {
-                  clientConfig: optional(clientConfigShape),
-                  conversionReviewVersions: withDefault(
-                    texts('The ConversionReview versions that the webhook accepts: v1 or v1beta1.'),
-                    [],
-                  ),
-                },
-                { description: 'The conversion webhook.' },
+    spec: describedObject('The names, scope and versions of the custom resource.', {
+      group: text('API group, such as example.com.'),
+      names: namesShape,
+      scope: oneOf(['Namespaced', 'Cluster'], 'Whether objects are namespaced or cluster-scoped.'),
+      versions: list(versionShape, 'The API versions of the custom resource, each with its schema.', {
+        minItems: 1,
+        maxItems: 50,
+      }),
+      conversion: withDefault(
+        closedObject({
+          strategy: oneOf(
+            ['None', 'Webhook'],
+            'How to convert between versions. None changes only apiVersion; Webhook calls a conversion webhook.',
+          ),
+          webhook: optional(
+            describedObject('The conversion webhook.', {
+              clientConfig: optional(clientConfigShape),
+              conversionReviewVersions: withDefault(
+                texts('The ConversionReview versions that the webhook accepts: v1 or v1beta1.'),
+                [],
               ),
-            ),
-          }),
-          { strategy: 'None' },
-        ),
-        preserveUnknownFields: optional(
-          flag('Must be false. Use x-kubernetes-preserve-unknown-fields in the schema instead.'),
-        ),
-      },
-      { description: 'The names, scope and versions of the custom resource.' },
-    ),
-    status: optional(
-      closedObject(
-        {
-          acceptedNames: optional(Type.Partial(namesShape, { additionalProperties: false })),
-          conditions: optional(replacedByPatch(anyConditionsShape)),
-          storedVersions: optional(texts('Versions that objects have been stored in.')),
-        },
-        { description: 'The observed state of the CustomResourceDefinition. Set by the API server.' },
+            }),
+          ),
+        }),
+        { strategy: 'None' },
       ),
+      preserveUnknownFields: optional(
+        flag('Must be false. Use x-kubernetes-preserve-unknown-fields in the schema instead.'),
+      ),
+    }),
+    status: optional(
+      describedObject('The observed state of the CustomResourceDefinition. Set by the API server.', {
+        acceptedNames: optional(Type.Partial(namesShape, { additionalProperties: false })),
+        conditions: optional(replacedByPatch(anyConditionsShape)),
+        storedVersions: optional(texts('Versions that objects have been stored in.')),
+      }),
     ),
   },
-  'A CustomResourceDefinition adds a user-defined resource type to the API.',
 );
 
 export type CustomResourceDefinition = Static<typeof definitionShape>;

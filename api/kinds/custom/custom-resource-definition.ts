@@ -14,9 +14,7 @@ export type { CustomNames, CustomResourceDefinition, CustomVersion } from './cus
 
 export const customResourceDefinitionKind = defineKind<CustomResourceDefinition>({
   ...names.CustomResourceDefinition,
-  description: 'A CustomResourceDefinition adds a user-defined resource type to the API.',
   schema: definitionShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn('Created At', 'Time of creation.', ({ metadata }) => metadata.creationTimestamp),

@@ -25,6 +25,7 @@ import { labelSelector, standardConditions } from '../value-rules.ts';
 
 const podDisruptionBudgetShape = objectShape(
   names.PodDisruptionBudget,
+  'Limits how many of the selected tasks may be taken down by voluntary disruptions, such as a node drain.',
   {
     spec: withDefault(
       closedObject({
@@ -67,7 +68,6 @@ const podDisruptionBudgetShape = objectShape(
       {},
     ),
   },
-  'Limits how many of the selected tasks may be taken down by voluntary disruptions, such as a node drain.',
 );
 
 export type PodDisruptionBudget = Static<typeof podDisruptionBudgetShape>;
@@ -84,10 +84,7 @@ const statusCauses = rules<PodDisruptionBudget['status']>({ conditions: standard
 
 export const podDisruptionBudgetKind = defineKind<PodDisruptionBudget>({
   ...names.PodDisruptionBudget,
-  description:
-    'Limits how many of the selected tasks may be taken down by voluntary disruptions, such as a node drain.',
   schema: podDisruptionBudgetShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn('Min Available', 'The number or percentage of tasks that must remain healthy.', ({ spec }) =>

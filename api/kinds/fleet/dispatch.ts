@@ -3,42 +3,39 @@ import { isJsonObject, type JsonObject, sameJson } from '../../../lib/json.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden } from '../causes.ts';
-import { closedObject, count, flag, list, oneOf, optional, text, time } from '../shapes.ts';
+import { closedObject, count, describedObject, flag, list, oneOf, optional, text, time } from '../shapes.ts';
 import { referenceOf } from '../tasks/volume-references.ts';
 import { inlineSourcesOf } from '../tasks/volume-types/volume-types.ts';
 import { annotatedPlacement, forwardedFields, placementAnnotation } from './dispatch-names.ts';
 import { type Placement, placementCauses } from './placement.ts';
 
-export const dispatchShape = closedObject(
-  {
-    attempt: count('The number of times that the hub has chosen a member for the job.'),
-    cluster: optional(text('The chosen member. Unset while the job waits at the hub.')),
-    clusterId: optional(text("The chosen member's status.clusterId.")),
-    time: optional(time('When the hub chose the member.')),
-    apiVersion: optional(
-      oneOf(['gantry.dev/v1', 'batch/v1'], "The API version of the job's copy in the member."),
+export const dispatchShape = describedObject('For a job with a placement, the member cluster that runs it.', {
+  attempt: count('The number of times that the hub has chosen a member for the job.'),
+  cluster: optional(text('The chosen member. Unset while the job waits at the hub.')),
+  clusterId: optional(text("The chosen member's status.clusterId.")),
+  time: optional(time('When the hub chose the member.')),
+  apiVersion: optional(
+    oneOf(['gantry.dev/v1', 'batch/v1'], "The API version of the job's copy in the member."),
+  ),
+  uid: optional(
+    text('The UID of the only copy that may start. Once it is set, the job never moves to another member.'),
+  ),
+  restored: optional(
+    flag(
+      'True after a restore from a backup, until the hub has checked whether a member already started the job.',
     ),
-    uid: optional(
-      text('The UID of the only copy that may start. Once it is set, the job never moves to another member.'),
+  ),
+  refusals: optional(
+    list(
+      closedObject({
+        cluster: text('The name of the member.'),
+        message: text('Why the member cannot run the job.'),
+        retryTime: time('When the hub may try the member again.'),
+      }),
+      'The members that could not accept the job.',
     ),
-    restored: optional(
-      flag(
-        'True after a restore from a backup, until the hub has checked whether a member already started the job.',
-      ),
-    ),
-    refusals: optional(
-      list(
-        closedObject({
-          cluster: text('The name of the member.'),
-          message: text('Why the member cannot run the job.'),
-          retryTime: time('When the hub may try the member again.'),
-        }),
-        'The members that could not accept the job.',
-      ),
-    ),
-  },
-  { description: 'For a job with a placement, the member cluster that runs it.' },
-);
+  ),
+});
 
 type JobSpec = JsonObject & {
   placement?: Placement;

@@ -7,9 +7,9 @@ import { objectNameCauses } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
-  closedObject,
   conditionsShape,
   count,
+  describedObject,
   flag,
   list,
   objectShape,
@@ -20,64 +20,53 @@ import {
   withDefault,
 } from '../shapes.ts';
 
-const specShape = closedObject(
-  {
-    secretName: text(
-      'The Secret in kube-system whose key `kubeconfig` has the address of the member and the credentials for it. The kubeconfig may not refer to files or programs.',
-    ),
-    namespaces: list(
-      text('The name of a namespace.'),
-      'The namespaces of the hub that may use this member. Each maps to the namespace of the same name in the member.',
-      { minItems: 1, maxItems: 100 },
-    ),
-    region: optional(text('The region of the member, which placements can select.', { minLength: 1 })),
-    cost: withDefault(
-      Type.Number({
-        minimum: 0,
-        description:
-          'The price of running work here, in any unit that all members share. The hub prefers cheaper members.',
-      }),
-      1,
-    ),
-    unschedulable: optional(
-      flag('If true, the member gets no new work. Work that it already has continues.'),
-    ),
-  },
-  { description: 'How to reach the member, and who may use it.' },
-);
+const specShape = describedObject('How to reach the member, and who may use it.', {
+  secretName: text(
+    'The Secret in kube-system whose key `kubeconfig` has the address of the member and the credentials for it. The kubeconfig may not refer to files or programs.',
+  ),
+  namespaces: list(
+    text('The name of a namespace.'),
+    'The namespaces of the hub that may use this member. Each maps to the namespace of the same name in the member.',
+    { minItems: 1, maxItems: 100 },
+  ),
+  region: optional(text('The region of the member, which placements can select.', { minLength: 1 })),
+  cost: withDefault(
+    Type.Number({
+      minimum: 0,
+      description:
+        'The price of running work here, in any unit that all members share. The hub prefers cheaper members.',
+    }),
+    1,
+  ),
+  unschedulable: optional(flag('If true, the member gets no new work. Work that it already has continues.')),
+});
 
-const statusShape = closedObject(
-  {
-    type: optional(oneOf(['Gantry', 'Kubernetes'], 'The software that the member runs.')),
-    clusterId: optional(
-      text(
-        "The UID of the member's kube-system namespace. The hub refuses a kubeconfig that leads to another cluster.",
-      ),
+const statusShape = describedObject('Whether the hub can use the member, and its last known capacity.', {
+  type: optional(oneOf(['Gantry', 'Kubernetes'], 'The software that the member runs.')),
+  clusterId: optional(
+    text(
+      "The UID of the member's kube-system namespace. The hub refuses a kubeconfig that leads to another cluster.",
     ),
-    nodes: optional(count('The number of ready, schedulable nodes.')),
-    allocatable: optional(quantities('The allocatable resources of those nodes.')),
-    requested: optional(quantities('The resources that the pods on those nodes request.')),
-    conditions: optional(conditionsShape),
-  },
-  { description: 'Whether the hub can use the member, and its last known capacity.' },
-);
+  ),
+  nodes: optional(count('The number of ready, schedulable nodes.')),
+  allocatable: optional(quantities('The allocatable resources of those nodes.')),
+  requested: optional(quantities('The resources that the pods on those nodes request.')),
+  conditions: optional(conditionsShape),
+});
 
 const description =
   'A Gantry or Kubernetes cluster to which this cluster may send work. Its labels can describe the data that it holds.';
 
-const memberShape = objectShape(
-  names.MemberCluster,
-  { spec: specShape, status: withDefault(statusShape, {}) },
-  description,
-);
+const memberShape = objectShape(names.MemberCluster, description, {
+  spec: specShape,
+  status: withDefault(statusShape, {}),
+});
 
 export type MemberCluster = Static<typeof memberShape>;
 
 export const memberClusterKind = defineKind<MemberCluster>({
   ...names.MemberCluster,
-  description,
   schema: memberShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn('Status', 'Ready, or the reason why the hub cannot use the member.', statusCell),

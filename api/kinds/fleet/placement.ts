@@ -3,9 +3,10 @@ import Type, { type Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { dnsLabelError, labelValueError } from '../../meta/names.ts';
 import { validateSelector } from '../selector-rules.ts';
-import { closedObject, labelSelectorShape, list, optional, text } from '../shapes.ts';
+import { describedObject, labelSelectorShape, list, optional, text } from '../shapes.ts';
 
-export const placementShape = closedObject(
+export const placementShape = describedObject(
+  'Runs the workload in member clusters instead of this cluster. A member must satisfy all constraints, and the selector applies to its labels. An empty placement allows every member that the namespace may use.',
   {
     clusters: optional(
       list(text('The name of a MemberCluster.'), 'Allows only these members.', { minItems: 1 }),
@@ -17,10 +18,6 @@ export const placementShape = closedObject(
     maxCost: optional(
       Type.Number({ minimum: 0, description: 'Allows only members with at most this cost.' }),
     ),
-  },
-  {
-    description:
-      'Runs the workload in member clusters instead of this cluster. A member must satisfy all constraints, and the selector applies to its labels. An empty placement allows every member that the namespace may use.',
   },
 );
 

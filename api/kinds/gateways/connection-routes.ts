@@ -5,7 +5,7 @@
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { closedObject, objectShape, optional } from '../shapes.ts';
+import { describedObject, objectShape, optional } from '../shapes.ts';
 import {
   commonRouteFields,
   connectionRules,
@@ -16,24 +16,18 @@ import {
 
 const tcpDescription = 'A TCPRoute routes the TCP connections of a Gateway listener to Services.';
 
-const tcpRouteShape = objectShape(
-  names.TCPRoute,
-  {
-    spec: closedObject(
-      { ...commonRouteFields, rules: connectionRules },
-      { description: 'The Gateways to attach to, and the backends for their connections.' },
-    ),
-    status: routeStatus,
-  },
-  tcpDescription,
-);
+const tcpRouteShape = objectShape(names.TCPRoute, tcpDescription, {
+  spec: describedObject('The Gateways to attach to, and the backends for their connections.', {
+    ...commonRouteFields,
+    rules: connectionRules,
+  }),
+  status: routeStatus,
+});
 export type TcpRoute = Static<typeof tcpRouteShape>;
 
 export const tcpRouteKind = defineKind<TcpRoute>({
   ...names.TCPRoute,
-  description: tcpDescription,
   schema: tcpRouteShape,
-  statusSubresource: true,
   storageVersion: names.TCPRoute.version,
   earlierVersions: ['v1alpha2'],
   columns: [nameColumn, ageColumn],
@@ -42,24 +36,19 @@ export const tcpRouteKind = defineKind<TcpRoute>({
 
 const tlsDescription = 'A TLSRoute routes TLS connections to Services by host name (SNI).';
 
-const tlsRouteShape = objectShape(
-  names.TLSRoute,
-  {
-    spec: closedObject(
-      { ...commonRouteFields, hostnames: optional(hostnames), rules: connectionRules },
-      { description: 'The SNI host names to match, and the backends for their connections.' },
-    ),
-    status: routeStatus,
-  },
-  tlsDescription,
-);
+const tlsRouteShape = objectShape(names.TLSRoute, tlsDescription, {
+  spec: describedObject('The SNI host names to match, and the backends for their connections.', {
+    ...commonRouteFields,
+    hostnames: optional(hostnames),
+    rules: connectionRules,
+  }),
+  status: routeStatus,
+});
 export type TlsRoute = Static<typeof tlsRouteShape>;
 
 export const tlsRouteKind = defineKind<TlsRoute>({
   ...names.TLSRoute,
-  description: tlsDescription,
   schema: tlsRouteShape,
-  statusSubresource: true,
   storageVersion: names.TLSRoute.version,
   earlierVersions: ['v1alpha3', 'v1alpha2'],
   columns: [nameColumn, ageColumn],

@@ -6,7 +6,7 @@ import type { Static } from 'typebox';
 import { conditionOf } from '../../meta/conditions.ts';
 import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { closedObject, list, objectShape, optional, text, withDefault } from '../shapes.ts';
+import { closedObject, describedObject, list, objectShape, optional, text, withDefault } from '../shapes.ts';
 import {
   domainPath,
   gatewayConditions,
@@ -19,57 +19,45 @@ import {
 
 const description = 'A GatewayClass selects the controller that implements the Gateways of the class.';
 
-const gatewayClassShape = objectShape(
-  names.GatewayClass,
-  {
-    spec: closedObject(
-      {
-        controllerName: domainPath('The controller that manages Gateways of this class. Immutable.'),
-        parametersRef: optional(
-          closedObject(
-            { group: group(), kind: kind(), name: objectName, namespace: optional(namespace) },
-            { description: 'A reference to an object with controller-specific configuration.' },
-          ),
-        ),
-        description: optional(text('A description of the class.', { maxLength: 64 })),
-      },
-      {
-        description:
-          "The controller that manages Gateways of this class, and the controller's configuration for the class.",
-      },
-    ),
-    status: withDefault(
-      closedObject(
-        {
-          conditions: withDefault(
-            gatewayConditions(
-              'The conditions of the class. Accepted reports whether the controller accepts it.',
-            ),
-            pendingConditions('Accepted').conditions,
-          ),
-          supportedFeatures: optional(
-            list(
-              closedObject({ name: text('The feature name, as used by the Gateway API conformance tests.') }),
-              'The Gateway API features that the controller supports.',
-              { maxItems: 64, mapKeys: ['name'] },
-            ),
-          ),
-        },
-        { description: 'The observed state of the class. Set by its controller.' },
+const gatewayClassShape = objectShape(names.GatewayClass, description, {
+  spec: describedObject(
+    "The controller that manages Gateways of this class, and the controller's configuration for the class.",
+    {
+      controllerName: domainPath('The controller that manages Gateways of this class. Immutable.'),
+      parametersRef: optional(
+        describedObject('A reference to an object with controller-specific configuration.', {
+          group: group(),
+          kind: kind(),
+          name: objectName,
+          namespace: optional(namespace),
+        }),
       ),
-      {},
-    ),
-  },
-  description,
-);
+      description: optional(text('A description of the class.', { maxLength: 64 })),
+    },
+  ),
+  status: withDefault(
+    describedObject('The observed state of the class. Set by its controller.', {
+      conditions: withDefault(
+        gatewayConditions('The conditions of the class. Accepted reports whether the controller accepts it.'),
+        pendingConditions('Accepted').conditions,
+      ),
+      supportedFeatures: optional(
+        list(
+          closedObject({ name: text('The feature name, as used by the Gateway API conformance tests.') }),
+          'The Gateway API features that the controller supports.',
+          { maxItems: 64, mapKeys: ['name'] },
+        ),
+      ),
+    }),
+    {},
+  ),
+});
 
 export type GatewayClass = Static<typeof gatewayClassShape>;
 
 export const gatewayClassKind = defineKind<GatewayClass>({
   ...names.GatewayClass,
-  description,
   schema: gatewayClassShape,
-  statusSubresource: true,
   storageVersion: names.GatewayClass.version,
   earlierVersions: ['v1beta1'],
   columns: [

@@ -8,6 +8,7 @@ import { backendsCell, certificateCell } from '../services/ingress-columns.ts';
 import {
   closedObject,
   count,
+  describedObject,
   list,
   objectShape,
   oneOf,
@@ -36,7 +37,8 @@ const routeKinds = (description: string) =>
     maxItems: 8,
   });
 
-const listenerShape = closedObject(
+const listenerShape = describedObject(
+  'A port, protocol and optional host name on which the Gateway accepts traffic.',
   {
     name: sectionName('The name of the listener, which routes refer to as sectionName.'),
     hostname: optional({ ...hostname, description: 'The host name to match. If unset, all hosts match.' }),
@@ -48,41 +50,34 @@ const listenerShape = closedObject(
       expected: 'a protocol such as HTTP or HTTPS',
     }),
     tls: optional(
-      closedObject(
-        {
-          mode: withDefault(
-            oneOf(
-              ['Terminate', 'Passthrough'],
-              'With Terminate, the Gateway terminates TLS. With Passthrough, the backend does.',
-            ),
-            'Terminate',
+      describedObject('The TLS configuration, for the HTTPS and TLS protocols.', {
+        mode: withDefault(
+          oneOf(
+            ['Terminate', 'Passthrough'],
+            'With Terminate, the Gateway terminates TLS. With Passthrough, the backend does.',
           ),
-          certificateRefs: optional(
-            list(
-              secretReference,
-              'References to the Secrets, of type kubernetes.io/tls, that hold the TLS certificates and keys for this listener.',
-              { maxItems: 64 },
-            ),
+          'Terminate',
+        ),
+        certificateRefs: optional(
+          list(
+            secretReference,
+            'References to the Secrets, of type kubernetes.io/tls, that hold the TLS certificates and keys for this listener.',
+            { maxItems: 64 },
           ),
-          options: optional(stringMap('Controller-specific TLS options.')),
-        },
-        { description: 'The TLS configuration, for the HTTPS and TLS protocols.' },
-      ),
+        ),
+        options: optional(stringMap('Controller-specific TLS options.')),
+      }),
     ),
     allowedRoutes: withDefault(
-      closedObject(
-        {
-          namespaces: fromNamespaces(['All', 'Selector', 'Same'], 'Same'),
-          kinds: optional(
-            routeKinds('The route kinds that may attach. Defaults to all kinds that support the protocol.'),
-          ),
-        },
-        { description: 'The routes that may attach to this listener.' },
-      ),
+      describedObject('The routes that may attach to this listener.', {
+        namespaces: fromNamespaces(['All', 'Selector', 'Same'], 'Same'),
+        kinds: optional(
+          routeKinds('The route kinds that may attach. Defaults to all kinds that support the protocol.'),
+        ),
+      }),
       { namespaces: { from: 'Same' } },
     ),
   },
-  { description: 'A port, protocol and optional host name on which the Gateway accepts traffic.' },
 );
 
 const addressType = withDefault(
@@ -90,61 +85,56 @@ const addressType = withDefault(
   'IPAddress',
 );
 
-const specShape = closedObject(
-  {
-    gatewayClassName: {
-      ...objectName,
-      description: 'The name of the GatewayClass. The class gantry exists in every cluster.',
-    },
-    listeners: list(listenerShape, 'The ports and protocols on which the Gateway accepts traffic.', {
-      minItems: 1,
-      maxItems: 64,
-      mapKeys: ['name'],
-    }),
-    addresses: optional(
-      list(
-        closedObject({
-          type: addressType,
-          value: optional(text('The requested address. If unset, one is assigned.', { maxLength: 253 })),
-        }),
-        'The addresses requested for the Gateway. By default a free address is assigned.',
-        { maxItems: 16 },
-      ),
-    ),
-    infrastructure: optional(
-      closedObject(
-        {
-          labels: optional(stringMap('Labels for the resources created for the Gateway.')),
-          annotations: optional(stringMap('Annotations for the resources created for the Gateway.')),
-          parametersRef: optional(
-            closedObject(
-              { group: group(), kind: kind(), name: objectName },
-              { description: 'A reference to an object with controller-specific configuration.' },
-            ),
-          ),
-        },
-        { description: 'Settings for the resources created for the Gateway.' },
-      ),
-    ),
-    allowedListeners: optional(
-      opaqueObject(
-        'The ListenerSets that may attach to the Gateway. Gantry stores this field for other Gateway controllers and does not use it.',
-      ),
-    ),
-    tls: optional(
-      opaqueObject(
-        'Client certificate settings for frontend and backend connections. Gantry stores this field for other Gateway controllers and does not use it.',
-      ),
-    ),
-    defaultScope: optional(
-      oneOf(
-        ['All', 'None'],
-        'Which routes may attach to this Gateway by setting useDefaultGateways, without naming it in parentRefs. Gantry stores this field for other Gateway controllers and does not use it.',
-      ),
-    ),
+const specShape = describedObject('The class, listeners and addresses of the Gateway.', {
+  gatewayClassName: {
+    ...objectName,
+    description: 'The name of the GatewayClass. The class gantry exists in every cluster.',
   },
-  { description: 'The class, listeners and addresses of the Gateway.' },
-);
+  listeners: list(listenerShape, 'The ports and protocols on which the Gateway accepts traffic.', {
+    minItems: 1,
+    maxItems: 64,
+    mapKeys: ['name'],
+  }),
+  addresses: optional(
+    list(
+      closedObject({
+        type: addressType,
+        value: optional(text('The requested address. If unset, one is assigned.', { maxLength: 253 })),
+      }),
+      'The addresses requested for the Gateway. By default a free address is assigned.',
+      { maxItems: 16 },
+    ),
+  ),
+  infrastructure: optional(
+    describedObject('Settings for the resources created for the Gateway.', {
+      labels: optional(stringMap('Labels for the resources created for the Gateway.')),
+      annotations: optional(stringMap('Annotations for the resources created for the Gateway.')),
+      parametersRef: optional(
+        describedObject('A reference to an object with controller-specific configuration.', {
+          group: group(),
+          kind: kind(),
+          name: objectName,
+        }),
+      ),
+    }),
+  ),
+  allowedListeners: optional(
+    opaqueObject(
+      'The ListenerSets that may attach to the Gateway. Gantry stores this field for other Gateway controllers and does not use it.',
+    ),
+  ),
+  tls: optional(
+    opaqueObject(
+      'Client certificate settings for frontend and backend connections. Gantry stores this field for other Gateway controllers and does not use it.',
+    ),
+  ),
+  defaultScope: optional(
+    oneOf(
+      ['All', 'None'],
+      'Which routes may attach to this Gateway by setting useDefaultGateways, without naming it in parentRefs. Gantry stores this field for other Gateway controllers and does not use it.',
+    ),
+  ),
+});
 
 const listenerStatusShape = closedObject({
   name: sectionName('Name of the listener.'),
@@ -155,51 +145,45 @@ const listenerStatusShape = closedObject({
   ),
 });
 
-const statusShape = closedObject(
-  {
-    addresses: optional(
-      list(
-        closedObject({ type: addressType, value: text('The address.', { minLength: 1, maxLength: 253 }) }),
-        'The addresses assigned to the Gateway.',
-        {
-          maxItems: 16,
-        },
-      ),
+const statusShape = describedObject('The observed state of the Gateway. Set by its controller.', {
+  addresses: optional(
+    list(
+      closedObject({ type: addressType, value: text('The address.', { minLength: 1, maxLength: 253 }) }),
+      'The addresses assigned to the Gateway.',
+      {
+        maxItems: 16,
+      },
     ),
-    conditions: withDefault(
-      gatewayConditions(
-        'The conditions of the Gateway. Accepted reports whether the configuration is valid. Programmed reports whether it is being served.',
-      ),
-      pendingConditions('Accepted', 'Programmed').conditions,
+  ),
+  conditions: withDefault(
+    gatewayConditions(
+      'The conditions of the Gateway. Accepted reports whether the configuration is valid. Programmed reports whether it is being served.',
     ),
-    listeners: optional(
-      list(listenerStatusShape, 'The status of each listener.', { maxItems: 64, mapKeys: ['name'] }),
+    pendingConditions('Accepted', 'Programmed').conditions,
+  ),
+  listeners: optional(
+    list(listenerStatusShape, 'The status of each listener.', { maxItems: 64, mapKeys: ['name'] }),
+  ),
+  attachedListenerSets: optional(
+    count(
+      'The number of ListenerSets attached to the Gateway. Gantry stores this field for other Gateway controllers and does not use it.',
     ),
-    attachedListenerSets: optional(
-      count(
-        'The number of ListenerSets attached to the Gateway. Gantry stores this field for other Gateway controllers and does not use it.',
-      ),
-    ),
-  },
-  { description: 'The observed state of the Gateway. Set by its controller.' },
-);
+  ),
+});
 
 const description = 'A Gateway is an address and a set of listeners that routes attach to.';
 
-const gatewayShape = objectShape(
-  names.Gateway,
-  { spec: specShape, status: withDefault(statusShape, {}) },
-  description,
-);
+const gatewayShape = objectShape(names.Gateway, description, {
+  spec: specShape,
+  status: withDefault(statusShape, {}),
+});
 
 export type Gateway = Static<typeof gatewayShape>;
 export type Listener = Static<typeof listenerShape>;
 
 export const gatewayKind = defineKind<Gateway>({
   ...names.Gateway,
-  description,
   schema: gatewayShape,
-  statusSubresource: true,
   storageVersion: names.Gateway.version,
   earlierVersions: ['v1beta1'],
   columns: [

@@ -3,7 +3,7 @@ import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { closedObject, list, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
+import { describedObject, list, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
 import { hostnamesColumn, matchCountCauses } from './http-route.ts';
 import {
   backendFields,
@@ -17,27 +17,22 @@ import {
 } from './reference-shapes.ts';
 import { filterCauses, grpcFilters, headerMatches } from './route-filters.ts';
 
-const matchShape = closedObject(
-  {
-    method: optional(
-      closedObject(
-        {
-          type: withDefault(
-            oneOf(['Exact', 'RegularExpression'], 'How to match the service and method names.'),
-            'Exact',
-          ),
-          service: optional(text('The gRPC service name, including its package.', { maxLength: 1024 })),
-          method: optional(text('Name of the method.', { maxLength: 1024 })),
-        },
-        { description: 'The gRPC service and method to match. If unset, all calls match.' },
+const matchShape = describedObject('A call matches if it meets all of these conditions.', {
+  method: optional(
+    describedObject('The gRPC service and method to match. If unset, all calls match.', {
+      type: withDefault(
+        oneOf(['Exact', 'RegularExpression'], 'How to match the service and method names.'),
+        'Exact',
       ),
-    ),
-    headers: headerMatches('Metadata that the call must have.'),
-  },
-  { description: 'A call matches if it meets all of these conditions.' },
-);
+      service: optional(text('The gRPC service name, including its package.', { maxLength: 1024 })),
+      method: optional(text('Name of the method.', { maxLength: 1024 })),
+    }),
+  ),
+  headers: headerMatches('Metadata that the call must have.'),
+});
 
-const ruleShape = closedObject(
+const ruleShape = describedObject(
+  'A rule matches calls, applies filters and forwards the calls to backends.',
   {
     name: optional(sectionName('Name of the rule.')),
     matches: optional(
@@ -50,17 +45,14 @@ const ruleShape = closedObject(
     filters: optional(grpcFilters),
     backendRefs: optional(
       list(
-        closedObject(
+        describedObject(
+          'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
           {
             ...backendFields,
             filters: optional({
               ...grpcFilters,
               description: 'Filters applied only to calls sent to this backend.',
             }),
-          },
-          {
-            description:
-              'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
           },
         ),
         'The backends that matching calls are sent to.',
@@ -69,29 +61,19 @@ const ruleShape = closedObject(
     ),
     sessionPersistence,
   },
-  { description: 'A rule matches calls, applies filters and forwards the calls to backends.' },
 );
 
-const description = 'A GRPCRoute routes gRPC calls to Services.';
-
-const grpcRouteShape = objectShape(
-  names.GRPCRoute,
-  {
-    spec: withDefault(
-      closedObject(
-        {
-          ...commonRouteFields,
-          hostnames: optional(hostnames),
-          rules: optional(list(ruleShape, 'The routing rules.', { maxItems: 16 })),
-        },
-        { description: 'The Gateways, host names and rules of the route.' },
-      ),
-      {},
-    ),
-    status: routeStatus,
-  },
-  description,
-);
+const grpcRouteShape = objectShape(names.GRPCRoute, 'A GRPCRoute routes gRPC calls to Services.', {
+  spec: withDefault(
+    describedObject('The Gateways, host names and rules of the route.', {
+      ...commonRouteFields,
+      hostnames: optional(hostnames),
+      rules: optional(list(ruleShape, 'The routing rules.', { maxItems: 16 })),
+    }),
+    {},
+  ),
+  status: routeStatus,
+});
 
 export type GrpcRoute = Static<typeof grpcRouteShape>;
 export type GrpcRule = Static<typeof ruleShape>;
@@ -99,9 +81,7 @@ export type GrpcMatch = Static<typeof matchShape>;
 
 export const grpcRouteKind = defineKind<GrpcRoute>({
   ...names.GRPCRoute,
-  description,
   schema: grpcRouteShape,
-  statusSubresource: true,
   storageVersion: names.GRPCRoute.version,
   earlierVersions: [],
   columns: [nameColumn, hostnamesColumn, ageColumn],

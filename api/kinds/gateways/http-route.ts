@@ -6,6 +6,7 @@ import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts
 import { names } from '../names.ts';
 import {
   closedObject,
+  describedObject,
   list,
   objectShape,
   oneOf,
@@ -36,45 +37,40 @@ import {
 
 const anyPath = { type: 'PathPrefix', value: '/' };
 
-const matchShape = closedObject(
-  {
-    path: withDefault(
-      closedObject(
-        {
-          type: withDefault(
-            oneOf(
-              ['Exact', 'PathPrefix', 'RegularExpression'],
-              'How to match the path. Exact matches the whole path; PathPrefix matches whole leading path segments.',
-            ),
-            'PathPrefix',
-          ),
-          value: withDefault(text('The path or path prefix to match.', { maxLength: 1024 }), '/'),
-        },
-        { description: 'The request path to match.' },
+const matchShape = describedObject('A request matches if it meets all of these conditions.', {
+  path: withDefault(
+    describedObject('The request path to match.', {
+      type: withDefault(
+        oneOf(
+          ['Exact', 'PathPrefix', 'RegularExpression'],
+          'How to match the path. Exact matches the whole path; PathPrefix matches whole leading path segments.',
+        ),
+        'PathPrefix',
       ),
-      anyPath,
+      value: withDefault(text('The path or path prefix to match.', { maxLength: 1024 }), '/'),
+    }),
+    anyPath,
+  ),
+  headers: headerMatches('Headers that the request must have.'),
+  queryParams: optional(
+    list(
+      closedObject({
+        type: withDefault(
+          oneOf(['Exact', 'RegularExpression'], 'How to match the value of the query parameter.'),
+          'Exact',
+        ),
+        name: headerName('The name of the query parameter.'),
+        value: text('The value to match.', { minLength: 1, maxLength: 1024 }),
+      }),
+      'Query parameters that the request must have.',
+      { maxItems: 16, mapKeys: ['name'] },
     ),
-    headers: headerMatches('Headers that the request must have.'),
-    queryParams: optional(
-      list(
-        closedObject({
-          type: withDefault(
-            oneOf(['Exact', 'RegularExpression'], 'How to match the value of the query parameter.'),
-            'Exact',
-          ),
-          name: headerName('The name of the query parameter.'),
-          value: text('The value to match.', { minLength: 1, maxLength: 1024 }),
-        }),
-        'Query parameters that the request must have.',
-        { maxItems: 16, mapKeys: ['name'] },
-      ),
-    ),
-    method: optional(oneOf(methods, 'The HTTP method to match.')),
-  },
-  { description: 'A request matches if it meets all of these conditions.' },
-);
+  ),
+  method: optional(oneOf(methods, 'The HTTP method to match.')),
+});
 
-const ruleShape = closedObject(
+const ruleShape = describedObject(
+  'A rule matches requests, applies filters and forwards the requests to backends.',
   {
     name: optional(sectionName('Name of the rule.')),
     matches: withDefault(
@@ -84,7 +80,8 @@ const ruleShape = closedObject(
     filters: optional(httpFilters),
     backendRefs: optional(
       list(
-        closedObject(
+        describedObject(
+          'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
           {
             ...backendFields,
             filters: optional({
@@ -92,27 +89,20 @@ const ruleShape = closedObject(
               description: 'Filters applied only to requests sent to this backend.',
             }),
           },
-          {
-            description:
-              'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
-          },
         ),
         'The backends that matching requests are sent to.',
         { maxItems: 16 },
       ),
     ),
     timeouts: optional(
-      closedObject(
-        {
-          request: optional(
-            duration(
-              'The maximum time that the Gateway may take to respond to a client request. 0s disables the timeout.',
-            ),
+      describedObject('The timeouts for requests that match this rule.', {
+        request: optional(
+          duration(
+            'The maximum time that the Gateway may take to respond to a client request. 0s disables the timeout.',
           ),
-          backendRequest: optional(duration('The timeout for a request to the backend. 0s disables it.')),
-        },
-        { description: 'The timeouts for requests that match this rule.' },
-      ),
+        ),
+        backendRequest: optional(duration('The timeout for a request to the backend. 0s disables it.')),
+      }),
     ),
     retry: optional(
       opaqueObject(
@@ -121,31 +111,21 @@ const ruleShape = closedObject(
     ),
     sessionPersistence,
   },
-  { description: 'A rule matches requests, applies filters and forwards the requests to backends.' },
 );
 
-const description = 'An HTTPRoute routes HTTP requests to Services.';
-
-const httpRouteShape = objectShape(
-  names.HTTPRoute,
-  {
-    spec: withDefault(
-      closedObject(
-        {
-          ...commonRouteFields,
-          hostnames: optional(hostnames),
-          rules: withDefault(list(ruleShape, 'The routing rules.', { maxItems: 16 }), [
-            { matches: [{ path: anyPath }] },
-          ]),
-        },
-        { description: 'The Gateways, host names and rules of the route.' },
-      ),
-      {},
-    ),
-    status: routeStatus,
-  },
-  description,
-);
+const httpRouteShape = objectShape(names.HTTPRoute, 'An HTTPRoute routes HTTP requests to Services.', {
+  spec: withDefault(
+    describedObject('The Gateways, host names and rules of the route.', {
+      ...commonRouteFields,
+      hostnames: optional(hostnames),
+      rules: withDefault(list(ruleShape, 'The routing rules.', { maxItems: 16 }), [
+        { matches: [{ path: anyPath }] },
+      ]),
+    }),
+    {},
+  ),
+  status: routeStatus,
+});
 
 export type HttpRoute = Static<typeof httpRouteShape>;
 export type HttpRule = Static<typeof ruleShape>;
@@ -159,9 +139,7 @@ export const hostnamesColumn = textColumn(
 
 export const httpRouteKind = defineKind<HttpRoute>({
   ...names.HTTPRoute,
-  description,
   schema: httpRouteShape,
-  statusSubresource: true,
   storageVersion: names.HTTPRoute.version,
   earlierVersions: ['v1beta1'],
   columns: [nameColumn, hostnamesColumn, ageColumn],

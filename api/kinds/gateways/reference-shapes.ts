@@ -7,6 +7,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  describedObject,
   labelSelectorShape,
   list,
   oneOf,
@@ -86,16 +87,13 @@ export const duration = (description: string) =>
     expected: 'a duration in whole h, m, s or ms, such as 30s or 1h30m',
   });
 
-export const secretReference = closedObject(
+export const secretReference = describedObject(
+  'A reference to a certificate. One in another namespace requires a ReferenceGrant in that namespace.',
   {
     group: withDefault(group(), ''),
     kind: withDefault(kind(), 'Secret'),
     name: objectName,
     namespace: optional(namespace),
-  },
-  {
-    description:
-      'A reference to a certificate. One in another namespace requires a ReferenceGrant in that namespace.',
   },
 );
 
@@ -109,7 +107,7 @@ const parentFields = {
   ),
   port: optional(portNumber('Restricts the route to listeners on this port.')),
 };
-const parentReference = closedObject(parentFields, { description: 'A Gateway that the route attaches to.' });
+const parentReference = describedObject('A Gateway that the route attaches to.', parentFields);
 export type ParentReference = Static<typeof parentReference>;
 
 export const commonRouteFields = {
@@ -138,10 +136,10 @@ export const backendFields = {
     1,
   ),
 };
-const backendReference = closedObject(backendFields, {
-  description:
-    'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
-});
+const backendReference = describedObject(
+  'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
+  backendFields,
+);
 export type BackendReference = Static<typeof backendReference>;
 
 /** The schema of the rules of TCPRoute and TLSRoute. */
@@ -167,9 +165,7 @@ export const gatewayConditions = (description: string) =>
   ({ ...conditionsShape, maxItems: 8, description }) as typeof conditionsShape;
 
 const parentStatus = closedObject({
-  parentRef: closedObject(parentFields, {
-    description: 'The entry of spec.parentRefs that this status describes.',
-  }),
+  parentRef: describedObject('The entry of spec.parentRefs that this status describes.', parentFields),
   controllerName: domainPath('The controller that wrote this status.'),
   conditions: optional(
     gatewayConditions(
@@ -180,33 +176,27 @@ const parentStatus = closedObject({
 export type ParentStatus = Static<typeof parentStatus>;
 
 export const routeStatus = withDefault(
-  closedObject(
-    {
-      parents: withDefault(
-        list(parentStatus, 'The status of the route for each Gateway and controller.', { maxItems: 32 }),
-        [],
-      ),
-    },
-    { description: 'The observed state of the route. Set by the controllers of its Gateways.' },
-  ),
+  describedObject('The observed state of the route. Set by the controllers of its Gateways.', {
+    parents: withDefault(
+      list(parentStatus, 'The status of the route for each Gateway and controller.', { maxItems: 32 }),
+      [],
+    ),
+  }),
   { parents: [] },
 );
 
 export const fromNamespaces = <const W extends readonly string[]>(words: W, usual: W[number]) =>
   withDefault(
-    closedObject(
-      {
-        from: withDefault(
-          oneOf(
-            words,
-            "Which routes may attach. Same: routes in the Gateway's namespace. Selector: routes in namespaces that match the selector. All: routes in any namespace.",
-          ),
-          usual,
+    describedObject('The namespaces from which routes may attach.', {
+      from: withDefault(
+        oneOf(
+          words,
+          "Which routes may attach. Same: routes in the Gateway's namespace. Selector: routes in namespaces that match the selector. All: routes in any namespace.",
         ),
-        selector: optional(labelSelectorShape),
-      },
-      { description: 'The namespaces from which routes may attach.' },
-    ),
+        usual,
+      ),
+      selector: optional(labelSelectorShape),
+    }),
     { from: usual },
   );
 

@@ -5,6 +5,7 @@ import { requiredValue } from '../causes.ts';
 import {
   closedObject,
   count,
+  describedObject,
   flag,
   list,
   oneOf,
@@ -55,29 +56,23 @@ const headers = (description: string) =>
   optional(list(closedObject(headerFields), description, { maxItems: 16, mapKeys: ['name'] }));
 
 const headerModifier = optional(
-  closedObject(
-    {
-      set: headers('Headers to set, replacing any existing values.'),
-      add: headers('Headers to add, keeping any existing values.'),
-      remove: optional(list(text('Name of a header.'), 'Headers to remove.', { maxItems: 16 })),
-    },
-    { description: 'Changes headers.' },
-  ),
+  describedObject('Changes headers.', {
+    set: headers('Headers to set, replacing any existing values.'),
+    add: headers('Headers to add, keeping any existing values.'),
+    remove: optional(list(text('Name of a header.'), 'Headers to remove.', { maxItems: 16 })),
+  }),
 );
 export type HeaderModifier = NonNullable<Static<typeof headerModifier>>;
 
 const pathModifier = optional(
-  closedObject(
-    {
-      type: oneOf(
-        ['ReplaceFullPath', 'ReplacePrefixMatch'],
-        'Whether to replace the whole path or only the matched prefix.',
-      ),
-      replaceFullPath: optional(text('The new path.', { maxLength: 1024 })),
-      replacePrefixMatch: optional(text('The replacement for the matched prefix.', { maxLength: 1024 })),
-    },
-    { description: 'Changes the path.' },
-  ),
+  describedObject('Changes the path.', {
+    type: oneOf(
+      ['ReplaceFullPath', 'ReplacePrefixMatch'],
+      'Whether to replace the whole path or only the matched prefix.',
+    ),
+    replaceFullPath: optional(text('The new path.', { maxLength: 1024 })),
+    replacePrefixMatch: optional(text('The replacement for the matched prefix.', { maxLength: 1024 })),
+  }),
 );
 export type PathModifier = NonNullable<Static<typeof pathModifier>>;
 
@@ -90,33 +85,26 @@ const headerFilters = {
   requestHeaderModifier: headerModifier,
   responseHeaderModifier: headerModifier,
   requestMirror: optional(
-    closedObject(
-      {
-        backendRef: closedObject(backendObjectFields, {
-          description: 'The backend that receives the mirrored requests.',
-        }),
-        percent: optional(count('The percentage of requests to mirror.', { maximum: 100 })),
-        fraction: optional(
-          closedObject(
-            {
-              numerator: count('The numerator of the fraction of requests to mirror.'),
-              denominator: withDefault(
-                count('The denominator of the fraction of requests to mirror.', { minimum: 1 }),
-                100,
-              ),
-            },
-            { description: 'The fraction of requests to mirror.' },
+    describedObject('Mirrors requests to another Service and discards its responses.', {
+      backendRef: describedObject('The backend that receives the mirrored requests.', backendObjectFields),
+      percent: optional(count('The percentage of requests to mirror.', { maximum: 100 })),
+      fraction: optional(
+        describedObject('The fraction of requests to mirror.', {
+          numerator: count('The numerator of the fraction of requests to mirror.'),
+          denominator: withDefault(
+            count('The denominator of the fraction of requests to mirror.', { minimum: 1 }),
+            100,
           ),
-        ),
-      },
-      { description: 'Mirrors requests to another Service and discards its responses.' },
-    ),
+        }),
+      ),
+    }),
   ),
   extensionRef: optional(
-    closedObject(
-      { group: group(), kind: kind(), name: objectName },
-      { description: 'A reference to a controller-specific filter.' },
-    ),
+    describedObject('A reference to a controller-specific filter.', {
+      group: group(),
+      kind: kind(),
+      name: objectName,
+    }),
   ),
 };
 
@@ -137,56 +125,48 @@ export const httpFilters = list(
     ),
     ...headerFilters,
     requestRedirect: optional(
-      closedObject(
-        {
-          scheme: optional(
-            oneOf(['http', 'https'], 'The scheme to redirect to. Defaults to the scheme of the request.'),
+      describedObject('Responds with an HTTP redirect.', {
+        scheme: optional(
+          oneOf(['http', 'https'], 'The scheme to redirect to. Defaults to the scheme of the request.'),
+        ),
+        hostname: optional(preciseHostname),
+        path: pathModifier,
+        port: optional(
+          portNumber(
+            "The port to redirect to. Defaults to the scheme's standard port if scheme is set, otherwise to the listener's port.",
           ),
-          hostname: optional(preciseHostname),
-          path: pathModifier,
-          port: optional(
-            portNumber(
-              "The port to redirect to. Defaults to the scheme's standard port if scheme is set, otherwise to the listener's port.",
-            ),
-          ),
-          statusCode: withDefault(
-            count('The status code of the redirect: 301, 302, 303, 307 or 308.', {
-              minimum: 301,
-              maximum: 308,
-            }),
-            302,
-          ),
-        },
-        { description: 'Responds with an HTTP redirect.' },
-      ),
+        ),
+        statusCode: withDefault(
+          count('The status code of the redirect: 301, 302, 303, 307 or 308.', {
+            minimum: 301,
+            maximum: 308,
+          }),
+          302,
+        ),
+      }),
     ),
     urlRewrite: optional(
-      closedObject(
-        { hostname: optional(preciseHostname), path: pathModifier },
-        { description: 'Rewrites the host and path of the request before it is forwarded.' },
-      ),
+      describedObject('Rewrites the host and path of the request before it is forwarded.', {
+        hostname: optional(preciseHostname),
+        path: pathModifier,
+      }),
     ),
     cors: optional(
-      closedObject(
-        {
-          allowOrigins: texts(
-            'The origins allowed to make requests, such as https://*.example.com, or * for all.',
-          ),
-          allowCredentials: optional(
-            flag('Whether cross-origin requests may include credentials such as cookies.'),
-          ),
-          allowMethods: texts('The allowed HTTP methods, or * for all.', 9),
-          allowHeaders: texts('The allowed request headers, or * for all.'),
-          exposeHeaders: texts(
-            'The response headers that browser scripts may read in cross-origin requests.',
-          ),
-          maxAge: withDefault(
-            count('The number of seconds that browsers may cache a preflight response.', { minimum: 1 }),
-            5,
-          ),
-        },
-        { description: 'Configures cross-origin resource sharing (CORS).' },
-      ),
+      describedObject('Configures cross-origin resource sharing (CORS).', {
+        allowOrigins: texts(
+          'The origins allowed to make requests, such as https://*.example.com, or * for all.',
+        ),
+        allowCredentials: optional(
+          flag('Whether cross-origin requests may include credentials such as cookies.'),
+        ),
+        allowMethods: texts('The allowed HTTP methods, or * for all.', 9),
+        allowHeaders: texts('The allowed request headers, or * for all.'),
+        exposeHeaders: texts('The response headers that browser scripts may read in cross-origin requests.'),
+        maxAge: withDefault(
+          count('The number of seconds that browsers may cache a preflight response.', { minimum: 1 }),
+          5,
+        ),
+      }),
     ),
     externalAuth: optional(
       opaqueObject(

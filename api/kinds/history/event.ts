@@ -47,8 +47,8 @@ export const eventFields = {
 
 const eventShape = objectShape(
   names.Event,
-  eventFields,
   'An Event reports something that happened to an object in the cluster.',
+  eventFields,
 );
 
 export type Event = Static<typeof eventShape>;
@@ -58,9 +58,7 @@ const sourceFields = ['source', 'reportingComponent', 'reportingController'];
 
 export const eventKind = defineKind<Event>({
   ...names.Event,
-  description: 'An Event reports something that happened to an object in the cluster.',
   schema: eventShape,
-  statusSubresource: false,
   selectableFields: {
     'involvedObject.kind': ({ involvedObject }) => podReference(involvedObject).kind,
     'involvedObject.namespace': ({ involvedObject }) => involvedObject.namespace,

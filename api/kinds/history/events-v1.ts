@@ -62,10 +62,9 @@ export const newerEventKind = defineKind<NewerEvent>({
   description: 'An event about an object, in the events.k8s.io format.',
   schema: objectShape(
     names.NewerEvent,
-    renameFields(eventFields, eventsV1FieldNames),
     'An Event reports something that happened to an object in the cluster.',
+    renameFields(eventFields, eventsV1FieldNames),
   ),
-  statusSubresource: false,
   view: { show: shown, store: stored },
   selectableFields: Object.fromEntries(
     Object.entries(eventKind.selectableFields ?? {}).map(([field, read]) => {

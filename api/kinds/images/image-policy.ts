@@ -6,7 +6,7 @@ import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts
 import { names } from '../names.ts';
 import { validateSelector } from '../selector-rules.ts';
 import {
-  closedObject,
+  describedObject,
   flag,
   labelSelectorShape,
   list,
@@ -21,52 +21,47 @@ import { patternError } from './image-patterns.ts';
 const description =
   'An ImagePolicy requires a cosign signature on the images that it matches, and pins tasks to the verified digest.';
 
-const specShape = closedObject(
-  {
-    images: list(
-      text('A pattern.', { maxLength: 255 }),
-      'Patterns for the registry and repository, such as `ghcr.io/acme/**`. `*` matches within one path segment, and `**` across segments. The pattern `**` also refuses containers without an image, except in kube-system.',
-      { minItems: 1, maxItems: 64 },
+const specShape = describedObject('The images to verify, and the keys to trust.', {
+  images: list(
+    text('A pattern.', { maxLength: 255 }),
+    'Patterns for the registry and repository, such as `ghcr.io/acme/**`. `*` matches within one path segment, and `**` across segments. The pattern `**` also refuses containers without an image, except in kube-system.',
+    { minItems: 1, maxItems: 64 },
+  ),
+  namespaceSelector: optional({
+    ...labelSelectorShape,
+    description: 'The namespaces in which the policy applies. Defaults to all.',
+  }),
+  publicKeys: list(
+    text('A public key.', { maxLength: 4096 }),
+    'ECDSA P-256 or RSA public keys in PEM format, as in cosign.pub. A signature by any one of them is enough.',
+    { minItems: 1, maxItems: 16 },
+  ),
+  mode: withDefault(
+    oneOf(
+      ['Enforce', 'Warn'],
+      'Enforce refuses unverified images and pins the others. Warn only returns a warning.',
     ),
-    namespaceSelector: optional({
-      ...labelSelectorShape,
-      description: 'The namespaces in which the policy applies. Defaults to all.',
-    }),
-    publicKeys: list(
-      text('A public key.', { maxLength: 4096 }),
-      'ECDSA P-256 or RSA public keys in PEM format, as in cosign.pub. A signature by any one of them is enough.',
-      { minItems: 1, maxItems: 16 },
+    'Enforce',
+  ),
+  registryCA: optional(
+    text(
+      "CA certificates in PEM format to trust for the registries, in addition to those of the API server's machine.",
     ),
-    mode: withDefault(
-      oneOf(
-        ['Enforce', 'Warn'],
-        'Enforce refuses unverified images and pins the others. Warn only returns a warning.',
-      ),
-      'Enforce',
+  ),
+  plainHTTP: optional(
+    flag(
+      'Whether to use HTTP instead of HTTPS for the registries that the patterns name without a wildcard.',
     ),
-    registryCA: optional(
-      text(
-        "CA certificates in PEM format to trust for the registries, in addition to those of the API server's machine.",
-      ),
-    ),
-    plainHTTP: optional(
-      flag(
-        'Whether to use HTTP instead of HTTPS for the registries that the patterns name without a wildcard.',
-      ),
-    ),
-  },
-  { description: 'The images to verify, and the keys to trust.' },
-);
+  ),
+});
 
-const imagePolicyShape = objectShape(names.ImagePolicy, { spec: specShape }, description);
+const imagePolicyShape = objectShape(names.ImagePolicy, description, { spec: specShape });
 
 export type ImagePolicy = Static<typeof imagePolicyShape>;
 
 export const imagePolicyKind = defineKind<ImagePolicy>({
   ...names.ImagePolicy,
-  description,
   schema: imagePolicyShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     textColumn('Mode', 'Enforce or Warn.', ({ spec }) => spec.mode),

@@ -55,28 +55,22 @@ const versionShape = closedObject({
   pushTime: time('When the version was last pushed.'),
 });
 
-const storedImageShape = objectShape(
-  names.StoredImage,
-  {
-    repository: text('The image name without a tag, such as shop or team/shop.', { minLength: 1 }),
-    versions: withDefault(list(versionShape, 'The versions, newest first.', { maxItems: maxVersions }), []),
-    mirror: optional(
-      flag(
-        'Whether the versions are copies from the registry that the name refers to. Only then do nodes ask that registry for a tag that is not stored.',
-      ),
+const storedImageShape = objectShape(names.StoredImage, description, {
+  repository: text('The image name without a tag, such as shop or team/shop.', { minLength: 1 }),
+  versions: withDefault(list(versionShape, 'The versions, newest first.', { maxItems: maxVersions }), []),
+  mirror: optional(
+    flag(
+      'Whether the versions are copies from the registry that the name refers to. Only then do nodes ask that registry for a tag that is not stored.',
     ),
-  },
-  description,
-);
+  ),
+});
 
 export type StoredImage = Static<typeof storedImageShape>;
 export type ImageVersion = Static<typeof versionShape>;
 
 export const storedImageKind = defineKind<StoredImage>({
   ...names.StoredImage,
-  description,
   schema: storedImageShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     textColumn('Repository', 'The image name.', ({ repository }) => repository),

@@ -7,9 +7,10 @@
  * controllers/workloads/job/batch/failure-rules.ts applies them.
  */
 import Type, { type Static, type TSchema } from 'typebox';
-import { closedObject, count, list, oneOf, optional, text, withDefault } from '../shapes.ts';
+import { closedObject, count, describedObject, list, oneOf, optional, text, withDefault } from '../shapes.ts';
 
-const exitCodesShape = closedObject(
+const exitCodesShape = describedObject(
+  "Matches a failed task by its containers' exit codes. Containers that exited with code 0 are ignored.",
   {
     containerName: optional(
       text('Restricts the check to the container with this name. If unset, all containers are checked.'),
@@ -26,10 +27,6 @@ const exitCodesShape = closedObject(
         maxItems: 255,
       },
     ),
-  },
-  {
-    description:
-      "Matches a failed task by its containers' exit codes. Containers that exited with code 0 are ignored.",
   },
 );
 
@@ -85,16 +82,13 @@ export const policyFields = {
     ),
   ),
   podFailurePolicy: optional(
-    closedObject(
-      {
-        rules: list(
-          failureRuleShape,
-          'The rules, evaluated in order. The first rule that matches a failed task applies.',
-          { maxItems: 20 },
-        ),
-      },
-      { description: 'Specifies how to handle failed tasks, based on their exit codes and conditions.' },
-    ),
+    describedObject('Specifies how to handle failed tasks, based on their exit codes and conditions.', {
+      rules: list(
+        failureRuleShape,
+        'The rules, evaluated in order. The first rule that matches a failed task applies.',
+        { maxItems: 20 },
+      ),
+    }),
   ),
   podReplacementPolicy: optional(
     oneOf(
@@ -103,16 +97,13 @@ export const policyFields = {
     ),
   ),
   successPolicy: optional(
-    closedObject(
-      {
-        rules: list(
-          successRuleShape,
-          'The success rules. The job succeeds as soon as any one of them is met.',
-          { minItems: 1, maxItems: 20 },
-        ),
-      },
-      { description: 'Specifies when the job is complete even though not every index has succeeded.' },
-    ),
+    describedObject('Specifies when the job is complete even though not every index has succeeded.', {
+      rules: list(
+        successRuleShape,
+        'The success rules. The job succeeds as soon as any one of them is met.',
+        { minItems: 1, maxItems: 20 },
+      ),
+    }),
   ),
 } satisfies Record<string, TSchema>;
 

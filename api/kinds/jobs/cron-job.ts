@@ -10,6 +10,7 @@ import { defineKind, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
+  describedObject,
   list,
   objectShape,
   optional,
@@ -28,25 +29,20 @@ import {
 } from './cron-fields.ts';
 import { defaultJob, jobSpecShape, jobWarnings, validateJob } from './job.ts';
 
-const jobTemplateShape = closedObject(
-  {
-    metadata: templateMetadata('job'),
-    spec: jobSpecShape,
-  },
-  { description: 'The template for the job that is created on each run.' },
-);
+const jobTemplateShape = describedObject('The template for the job that is created on each run.', {
+  metadata: templateMetadata('job'),
+  spec: jobSpecShape,
+});
 
-const cronJobSpecShape = closedObject(
-  {
-    ...cronFields,
-    startingDeadlineSeconds: startingDeadline(1),
-    notify: optional(notifyShape),
-    jobTemplate: jobTemplateShape,
-  },
-  { description: 'The job to run, and its schedule.' },
-);
+const cronJobSpecShape = describedObject('The job to run, and its schedule.', {
+  ...cronFields,
+  startingDeadlineSeconds: startingDeadline(1),
+  notify: optional(notifyShape),
+  jobTemplate: jobTemplateShape,
+});
 
-const cronJobStatusShape = closedObject(
+const cronJobStatusShape = describedObject(
+  'The most recently observed state of the CronJob. Set by the cron job controller.',
   {
     active: optional(
       list(
@@ -57,38 +53,31 @@ const cronJobStatusShape = closedObject(
     ...cronTimes,
     nextScheduleTime: optional(time('The time at which the next job is due.')),
     lastFailure: optional(
-      closedObject(
-        {
-          job: text('The name of the job.'),
-          time: time('The time at which the job failed.'),
-          reason: text('A machine-readable CamelCase reason for the failure.'),
-          message: text(
-            'A human-readable explanation of why the job failed, or why it missed its scheduled start.',
-          ),
-        },
-        { description: 'The most recent job that failed. This field remains set after that job is deleted.' },
-      ),
+      describedObject('The most recent job that failed. This field remains set after that job is deleted.', {
+        job: text('The name of the job.'),
+        time: time('The time at which the job failed.'),
+        reason: text('A machine-readable CamelCase reason for the failure.'),
+        message: text(
+          'A human-readable explanation of why the job failed, or why it missed its scheduled start.',
+        ),
+      }),
     ),
     notifications: optional(notificationsShape),
   },
-  { description: 'The most recently observed state of the CronJob. Set by the cron job controller.' },
 );
 
 const description = 'Runs a batch job on a repeating schedule.';
 
-const cronJobShape = objectShape(
-  names.CronJob,
-  { spec: cronJobSpecShape, status: withDefault(cronJobStatusShape, {}) },
-  description,
-);
+const cronJobShape = objectShape(names.CronJob, description, {
+  spec: cronJobSpecShape,
+  status: withDefault(cronJobStatusShape, {}),
+});
 
 export type CronJob = Static<typeof cronJobShape>;
 
 export const cronJobKind = defineKind<CronJob>({
   ...names.CronJob,
-  description,
   schema: cronJobShape,
-  statusSubresource: true,
   columns: [
     ...cronColumns<CronJob>({ noTimeZone: 'UTC', suspended: (isSuspended) => isSuspended }),
     wideOnly(

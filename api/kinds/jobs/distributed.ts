@@ -5,7 +5,18 @@
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { leaderPortName } from '../names.ts';
-import { closedObject, count, flag, list, oneOf, optional, text, time, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  count,
+  describedObject,
+  flag,
+  list,
+  oneOf,
+  optional,
+  text,
+  time,
+  withDefault,
+} from '../shapes.ts';
 import { type Gang, maxMinMember } from '../tasks/gang.ts';
 import { launcherShape } from '../tasks/membership.ts';
 import { type Container, duplicates, validateContainer } from '../tasks/task-container.ts';
@@ -16,7 +27,8 @@ export const maxProcessesPerMember = 4096;
 
 const words = (description: string) => optional(Type.Array(Type.String(), { maxItems: 1000, description }));
 
-const leaderShape = closedObject(
+const leaderShape = describedObject(
+  'How the first container of the leader, which is member 0, differs from the template. The other members, the workers, use the template as it is.',
   {
     command: words("The leader's command. It replaces both the command and the args of the template."),
     args: words("The arguments to the leader's command. They replace the args of the template."),
@@ -31,13 +43,10 @@ const leaderShape = closedObject(
       ),
     ),
   },
-  {
-    description:
-      'How the first container of the leader, which is member 0, differs from the template. The other members, the workers, use the template as it is.',
-  },
 );
 
-export const distributedShape = closedObject(
+export const distributedShape = describedObject(
+  "Runs a Batch job as one distributed program with `completions` members. The members are scheduled as a gang, and get their rank and the leader's address in environment variables. If one fails or is evicted, all of them restart.",
   {
     onePerNode: optional(flag('If true, no two members run on the same node.')),
     processesPerMember: optional(
@@ -55,28 +64,22 @@ export const distributedShape = closedObject(
       ),
     ),
   },
-  {
-    description:
-      "Runs a Batch job as one distributed program with `completions` members. The members are scheduled as a gang, and get their rank and the leader's address in environment variables. If one fails or is evicted, all of them restart.",
-  },
 );
 
-const restartShape = closedObject(
-  {
-    reason: oneOf(
-      ['Failed', 'FailureIgnored', 'Preempted', 'Evicted', 'NodeLost', 'Suspended'],
-      'Why the members were restarted. Only Failed counts against backoffLimit.',
-    ),
-    message: text('A human-readable description of the cause.'),
-    member: optional(count('The index of the member that caused the restart, if a single member did.')),
-    task: optional(text("The name of that member's task.")),
-    node: optional(text('The node on which that task ran.')),
-    time: time('The time at which the job controller began the restart.'),
-  },
-  { description: 'The cause of the most recent restart.' },
-);
+const restartShape = describedObject('The cause of the most recent restart.', {
+  reason: oneOf(
+    ['Failed', 'FailureIgnored', 'Preempted', 'Evicted', 'NodeLost', 'Suspended'],
+    'Why the members were restarted. Only Failed counts against backoffLimit.',
+  ),
+  message: text('A human-readable description of the cause.'),
+  member: optional(count('The index of the member that caused the restart, if a single member did.')),
+  task: optional(text("The name of that member's task.")),
+  node: optional(text('The node on which that task ran.')),
+  time: time('The time at which the job controller began the restart.'),
+});
 
-export const distributedStatusShape = closedObject(
+export const distributedStatusShape = describedObject(
+  'For a distributed job, how often and why its members were restarted.',
   {
     restarts: count(
       'The number of times that the members were restarted, for any reason. It is the attempt number of their tasks.',
@@ -86,7 +89,6 @@ export const distributedStatusShape = closedObject(
     ),
     lastRestart: optional(restartShape),
   },
-  { description: 'For a distributed job, how often and why its members were restarted.' },
 );
 
 export type Distributed = Static<typeof distributedShape>;

@@ -2,7 +2,7 @@
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
-import { closedObject, list, oneOf, optional, text } from '../shapes.ts';
+import { closedObject, describedObject, list, oneOf, optional, text } from '../shapes.ts';
 import { maxJobNameLength } from './job-labels.ts';
 import { templateShape } from './job-update.ts';
 
@@ -20,7 +20,8 @@ export const afterShape = list(
   { maxItems: 64 },
 );
 
-export const releasedShape = closedObject(
+export const releasedShape = describedObject(
+  'For a job with spec.after, the latest template whose dependencies were met. Tasks are created from it, and updatedReplicas and templateHash refer to it. Unset until the job may first start.',
   {
     template: templateShape,
     versions: optional(
@@ -29,10 +30,6 @@ export const releasedShape = closedObject(
         'The most recently released versions, oldest first. A rollback to one of them does not wait.',
       ),
     ),
-  },
-  {
-    description:
-      'For a job with spec.after, the latest template whose dependencies were met. Tasks are created from it, and updatedReplicas and templateHash refer to it. Unset until the job may first start.',
   },
 );
 

@@ -5,7 +5,7 @@
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { objectNameCauses } from '../causes.ts';
-import { closedObject, list, optional, text, unsetDiffersFromEmpty } from '../shapes.ts';
+import { closedObject, describedObject, list, optional, text, unsetDiffersFromEmpty } from '../shapes.ts';
 import { outputsShape } from '../tasks/task-outputs.ts';
 import { rangesProblem } from './index-ranges.ts';
 
@@ -18,16 +18,13 @@ export const jobDataFields = {
     ),
   ),
   indexEnv: optional(
-    closedObject(
-      {
-        configMapNames: list(
-          text('The name of a ConfigMap.'),
-          'The ConfigMaps. Each key is an index, and its value is a JSON object of variables, such as {"PART": "a"}.',
-          { minItems: 1 },
-        ),
-      },
-      { description: 'For a Batch job, environment variables that differ for each index.' },
-    ),
+    describedObject('For a Batch job, environment variables that differ for each index.', {
+      configMapNames: list(
+        text('The name of a ConfigMap.'),
+        'The ConfigMaps. Each key is an index, and its value is a JSON object of variables, such as {"PART": "a"}.',
+        { minItems: 1 },
+      ),
+    }),
   ),
   skipIndexes: optional(
     text('For a Batch job, the indexes that count as succeeded without running, as ranges such as 0-3,7.', {

@@ -11,6 +11,7 @@ import { behaviorCauses, behaviorShape } from '../autoscaling/scaling-behavior.t
 import {
   closedObject,
   count,
+  describedObject,
   durationText,
   list,
   optional,
@@ -38,7 +39,8 @@ export const defaultMetricsPath = '/metrics';
 export const defaultIdleAfter = '5m';
 const minIdleMs = 10_000;
 
-export const scaleShape = closedObject(
+export const scaleShape = describedObject(
+  'Horizontal autoscaling for a long-running job (spec.type: Service). If set, replicas is only the initial number of tasks. If no metric is specified, the target is 80% CPU utilization.',
   {
     min: withDefault(
       count(
@@ -56,20 +58,17 @@ export const scaleShape = closedObject(
       ),
     ),
     metrics: optional(
-      closedObject(
-        {
-          port: optional(portReference),
-          path: withDefault(
-            text('The HTTP path that serves metrics in the Prometheus text format.', {
-              pattern: '^/',
-              expected: 'a path that starts with a slash, such as /metrics',
-              maxLength: 1024,
-            }),
-            defaultMetricsPath,
-          ),
-        },
-        { description: 'The HTTP endpoint on each task from which the perReplica metrics are scraped.' },
-      ),
+      describedObject('The HTTP endpoint on each task from which the perReplica metrics are scraped.', {
+        port: optional(portReference),
+        path: withDefault(
+          text('The HTTP path that serves metrics in the Prometheus text format.', {
+            pattern: '^/',
+            expected: 'a path that starts with a slash, such as /metrics',
+            maxLength: 1024,
+          }),
+          defaultMetricsPath,
+        ),
+      }),
     ),
     idleAfter: withDefault(
       durationText(
@@ -79,13 +78,10 @@ export const scaleShape = closedObject(
     ),
     behavior: optional(behaviorShape),
   },
-  {
-    description:
-      'Horizontal autoscaling for a long-running job (spec.type: Service). If set, replicas is only the initial number of tasks. If no metric is specified, the target is 80% CPU utilization.',
-  },
 );
 
-export const scaleStatusShape = closedObject(
+export const scaleStatusShape = describedObject(
+  'The state of horizontal autoscaling. Set only for jobs with `spec.scale`.',
   {
     replicas: count('The desired number of tasks, as computed by the autoscaler.'),
     reason: optional(text('A human-readable explanation of the desired number of tasks.')),
@@ -104,7 +100,6 @@ export const scaleStatusShape = closedObject(
       ),
     ),
   },
-  { description: 'The state of horizontal autoscaling. Set only for jobs with `spec.scale`.' },
 );
 
 export type JobScale = Static<typeof scaleShape>;

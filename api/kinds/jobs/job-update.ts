@@ -4,6 +4,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import {
   closedObject,
   count,
+  describedObject,
   flag,
   intOrPercent,
   list,
@@ -16,15 +17,13 @@ import {
 import { templateSpecShape } from '../tasks/task-spec.ts';
 import { releaseCauses, releaseShape } from './staged-release.ts';
 
-export const templateShape = closedObject(
-  {
-    metadata: templateMetadata('task'),
-    spec: templateSpecShape,
-  },
-  { description: "The template from which the job's tasks are created." },
-);
+export const templateShape = describedObject("The template from which the job's tasks are created.", {
+  metadata: templateMetadata('task'),
+  spec: templateSpecShape,
+});
 
-const keepShape = closedObject(
+const keepShape = describedObject(
+  'Partitions an update, similar to the partition of a StatefulSet. Tasks with an index lower than keep.below use keep.template, so changes to spec.template do not affect them.',
   {
     below: count(
       'The task index at which the job is partitioned. Tasks with a lower index are created from spec.update.keep.template, typically the previous version. All other tasks are created from spec.template.',
@@ -35,10 +34,6 @@ const keepShape = closedObject(
         'If true, a running task with a lower index is not replaced, whatever its template. It gets keep.template only when it is deleted or replaced for another reason.',
       ),
     ),
-  },
-  {
-    description:
-      'Partitions an update, similar to the partition of a StatefulSet. Tasks with an index lower than keep.below use keep.template, so changes to spec.template do not affect them.',
   },
 );
 
@@ -51,7 +46,8 @@ const replicaSetShape = closedObject({
 
 export type JobReplicaSet = Static<typeof replicaSetShape>;
 
-export const updateShape = closedObject(
+export const updateShape = describedObject(
+  'The rolling update strategy: how tasks are replaced when the template changes.',
   {
     maxUnavailable: withDefault(
       intOrPercent(
@@ -128,7 +124,6 @@ export const updateShape = closedObject(
       ),
     ),
   },
-  { description: 'The rolling update strategy: how tasks are replaced when the template changes.' },
 );
 
 interface WithTemplates {

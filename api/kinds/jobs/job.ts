@@ -25,9 +25,9 @@ import { dispatchFinalizer } from '../fleet/dispatch-names.ts';
 import { placementShape } from '../fleet/placement.ts';
 import { defaultRunPolicy, names } from '../names.ts';
 import {
-  closedObject,
   conditionsShape,
   count,
+  describedObject,
   flag,
   intOrPercent,
   objectShape,
@@ -74,7 +74,8 @@ import { releaseStatusShape } from './staged-release.ts';
 export { jobNameLabel, maxJobNameLength, taskIndexLabel, templateHashLabel } from './job-labels.ts';
 export { desiredTaskCount as wantedTasks, isFinished };
 
-const disruptionShape = closedObject(
+const disruptionShape = describedObject(
+  "Limits how many of the job's tasks may be evicted at once. As with a PodDisruptionBudget, preemption tries to respect this limit, but may exceed it to make room for a higher-priority task.",
   {
     maxUnavailable: withDefault(
       intOrPercent(
@@ -83,99 +84,90 @@ const disruptionShape = closedObject(
       1,
     ),
   },
-  {
-    description:
-      "Limits how many of the job's tasks may be evicted at once. As with a PodDisruptionBudget, preemption tries to respect this limit, but may exceed it to make room for a higher-priority task.",
-  },
 );
 
-const disconnectShape = closedObject(
-  {
-    lostAfterSeconds: withDefault(
-      count(
-        'The number of seconds to wait before replacing a task on an unreachable node. A toleration for node.kubernetes.io/unreachable with tolerationSeconds takes precedence.',
-      ),
-      60,
+const disconnectShape = describedObject('Controls when tasks on an unreachable node are replaced.', {
+  lostAfterSeconds: withDefault(
+    count(
+      'The number of seconds to wait before replacing a task on an unreachable node. A toleration for node.kubernetes.io/unreachable with tolerationSeconds takes precedence.',
     ),
-  },
-  { description: 'Controls when tasks on an unreachable node are replaced.' },
-);
+    60,
+  ),
+});
 
-export const jobSpecShape = closedObject(
-  {
-    type: withComputedDefault(
-      oneOf(
-        ['Service', 'PerNode', 'Batch'],
-        'The type of the job. Service keeps `replicas` tasks running. PerNode runs one task on every node that matches the nodeSelector, affinity and tolerations. Batch runs tasks until `completions` of them succeed. Defaults to Batch, or to Service if `scale` is set.',
-      ),
+export const jobSpecShape = describedObject('The desired state of the job.', {
+  type: withComputedDefault(
+    oneOf(
+      ['Service', 'PerNode', 'Batch'],
+      'The type of the job. Service keeps `replicas` tasks running. PerNode runs one task on every node that matches the nodeSelector, affinity and tolerations. Batch runs tasks until `completions` of them succeed. Defaults to Batch, or to Service if `scale` is set.',
     ),
-    replicas: optional(
-      count(
-        'For a Service job, the number of tasks to keep running. If scale is set, this is only the initial number. Defaults to 1.',
-        {
-          maximum: 100_000,
-        },
-      ),
+  ),
+  replicas: optional(
+    count(
+      'For a Service job, the number of tasks to keep running. If scale is set, this is only the initial number. Defaults to 1.',
+      {
+        maximum: 100_000,
+      },
     ),
-    scale: optional(scaleShape),
-    completions: optional(
-      count(
-        'For a Batch job, the number of tasks that must succeed. Each has its own completion index, starting at 0. For a distributed job, the number of members. Defaults to 1.',
-        { maximum: 100_000 },
-      ),
+  ),
+  scale: optional(scaleShape),
+  completions: optional(
+    count(
+      'For a Batch job, the number of tasks that must succeed. Each has its own completion index, starting at 0. For a distributed job, the number of members. Defaults to 1.',
+      { maximum: 100_000 },
     ),
-    parallelism: optional(
-      count(
-        'For a Batch job, the maximum number of tasks that run concurrently. If unset, all tasks may run at once.',
-        { maximum: 100_000 },
-      ),
+  ),
+  parallelism: optional(
+    count(
+      'For a Batch job, the maximum number of tasks that run concurrently. If unset, all tasks may run at once.',
+      { maximum: 100_000 },
     ),
-    backoffLimit: optional(
-      count(
-        'For a Batch job, the number of failed attempts, across all indexes, that are allowed before the job fails. Tasks that were preempted, evicted or lost with their node do not count. For a distributed job, the number of times that the group of members may fail. Defaults to 6.',
-      ),
+  ),
+  backoffLimit: optional(
+    count(
+      'For a Batch job, the number of failed attempts, across all indexes, that are allowed before the job fails. Tasks that were preempted, evicted or lost with their node do not count. For a distributed job, the number of times that the group of members may fail. Defaults to 6.',
     ),
-    activeDeadlineSeconds: optional(
-      count(
-        'For a Batch job, the number of seconds that the job may run before its tasks are terminated and it is marked as failed.',
-        { minimum: 1 },
-      ),
+  ),
+  activeDeadlineSeconds: optional(
+    count(
+      'For a Batch job, the number of seconds that the job may run before its tasks are terminated and it is marked as failed.',
+      { minimum: 1 },
     ),
-    ttlSecondsAfterFinished: optional(
-      count(
-        'For a Batch job, the number of seconds after it finishes at which the job is automatically deleted.',
-      ),
+  ),
+  ttlSecondsAfterFinished: optional(
+    count(
+      'For a Batch job, the number of seconds after it finishes at which the job is automatically deleted.',
     ),
-    ...policyFields,
-    ...jobDataFields,
-    after: optional(afterShape),
-    suspend: optional(flag('If true, running tasks are stopped and no new ones are started.')),
-    priorityClassName: optional(
-      text("The PriorityClass of the job's tasks. A priorityClassName in the template takes precedence."),
+  ),
+  ...policyFields,
+  ...jobDataFields,
+  after: optional(afterShape),
+  suspend: optional(flag('If true, running tasks are stopped and no new ones are started.')),
+  priorityClassName: optional(
+    text("The PriorityClass of the job's tasks. A priorityClassName in the template takes precedence."),
+  ),
+  surplus: optional(surplusShape),
+  queue: optional(
+    text(
+      "The name of the Queue that admits the job's tasks. Defaults to the queue of the namespace, if it has one. Can be changed only while the job is suspended.",
+      { minLength: 1 },
     ),
-    surplus: optional(surplusShape),
-    queue: optional(
-      text(
-        "The name of the Queue that admits the job's tasks. Defaults to the queue of the namespace, if it has one. Can be changed only while the job is suspended.",
-        { minLength: 1 },
-      ),
-    ),
-    placement: optional(placementShape),
-    gang: optional(gangShape),
-    distributed: optional(distributedShape),
-    disruption: optional(disruptionShape),
-    update: withDefault(updateShape, {}),
-    identity: optional(identityShape),
-    disconnect: withDefault(disconnectShape, {}),
-    runPolicy: withDefault(runPolicyShape, defaultRunPolicy),
-    resources: optional(resourcesShape),
-    notify: optional(notifyShape),
-    template: templateShape,
-  },
-  { description: 'The desired state of the job.' },
-);
+  ),
+  placement: optional(placementShape),
+  gang: optional(gangShape),
+  distributed: optional(distributedShape),
+  disruption: optional(disruptionShape),
+  update: withDefault(updateShape, {}),
+  identity: optional(identityShape),
+  disconnect: withDefault(disconnectShape, {}),
+  runPolicy: withDefault(runPolicyShape, defaultRunPolicy),
+  resources: optional(resourcesShape),
+  notify: optional(notifyShape),
+  template: templateShape,
+});
 
-const unschedulableShape = closedObject(
+const unschedulableShape = describedObject(
+  'Set if tasks of the job cannot be placed on a node. They then preempt nothing, and get only the capacity that no other job wants.',
   {
     reason: oneOf(
       ['NoNodeFits', 'PlacementTimeout'],
@@ -187,13 +179,10 @@ const unschedulableShape = closedObject(
     timeouts: optional(count('How often a task of this template has timed out.')),
     retryTime: optional(time('The time from which the job competes for all of its tasks again.')),
   },
-  {
-    description:
-      'Set if tasks of the job cannot be placed on a node. They then preempt nothing, and get only the capacity that no other job wants.',
-  },
 );
 
-const admissionShape = closedObject(
+const admissionShape = describedObject(
+  'The number of tasks that the queue has admitted for this job, and the per-task resource requests that they were admitted with.',
   {
     tasks: count('The number of tasks that the job may run concurrently. Set by the queue controller.'),
     held: count(
@@ -209,13 +198,10 @@ const admissionShape = closedObject(
     ),
     unschedulable: optional(unschedulableShape),
   },
-  {
-    description:
-      'The number of tasks that the queue has admitted for this job, and the per-task resource requests that they were admitted with.',
-  },
 );
 
-const waitingShape = closedObject(
+const waitingShape = describedObject(
+  'The position and estimated start of a job of which its queue has admitted no task.',
   {
     position: count(
       "The job's position among the waiting jobs of its queue, starting at 1. From 10 on, it is rounded down to one significant digit, so 200 stands for 200 to 299.",
@@ -225,10 +211,10 @@ const waitingShape = closedObject(
     ),
     reason: optional(oneOf(noEstimateReasons, 'Why there is no estimated start time.')),
   },
-  { description: 'The position and estimated start of a job of which its queue has admitted no task.' },
 );
 
-const jobStatusShape = closedObject(
+const jobStatusShape = describedObject(
+  'The most recently observed state of the job. Set by the job controller.',
   {
     phase: optional(
       oneOf(
@@ -306,15 +292,12 @@ const jobStatusShape = closedObject(
     notifications: optional(notificationsShape),
     conditions: optional(conditionsShape),
   },
-  { description: 'The most recently observed state of the job. Set by the job controller.' },
 );
 
 const jobShape = objectShape(
   names.Job,
-  // observedGeneration defaults to 0, so that clients treat a new job as not yet reconciled until the
-  // controller has seen it.
-  { spec: jobSpecShape, status: withDefault(jobStatusShape, { observedGeneration: 0 }) },
   'A set of identical tasks: either a long-running service, or batch work that runs to completion.',
+  { spec: jobSpecShape, status: withDefault(jobStatusShape, { observedGeneration: 0 }) },
 );
 
 export type Job = Static<typeof jobShape>;
@@ -322,10 +305,7 @@ export type JobStatus = Static<typeof jobStatusShape>;
 
 export const jobKind = defineKind<Job>({
   ...names.Job,
-  description:
-    'A set of identical tasks: either a long-running service, or batch work that runs to completion.',
   schema: jobShape,
-  statusSubresource: true,
   selectableFields: { 'spec.queue': ({ spec }) => spec.queue, 'spec.type': ({ spec }) => spec.type },
   scale: {
     specReplicas: (job) => job.spec.parallelism ?? desiredTaskCount(job),

@@ -7,7 +7,17 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
-import { closedObject, count, list, oneOf, optional, stringMap, text, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  count,
+  describedObject,
+  list,
+  oneOf,
+  optional,
+  stringMap,
+  text,
+  withDefault,
+} from '../shapes.ts';
 import { autoGrowCauses } from '../storage/persistent-volume-claim.ts';
 import { withoutSizes } from '../storage/volume-size.ts';
 import { claimSpecCauses, claimSpecShape } from '../tasks/claim-spec.ts';
@@ -27,7 +37,8 @@ export const claimRetentionFields = {
   whenScaled: retention('the workload is scaled down. A claim is not deleted while a task still mounts it'),
 };
 
-export const identityShape = closedObject(
+export const identityShape = describedObject(
+  'Gives the tasks of a Service job stable names and volumes, as in a StatefulSet. A replacement task is created only after the previous task of its index is deleted. Updates proceed from the highest index to the lowest.',
   {
     name: optional(
       text('The prefix of the task names: NAME-0, NAME-1 and so on. Defaults to the name of the job.'),
@@ -49,7 +60,8 @@ export const identityShape = closedObject(
     volumeClaimTemplates: optional(
       list(
         closedObject({
-          metadata: closedObject(
+          metadata: describedObject(
+            'The name, labels and annotations of the PersistentVolumeClaims created from this template.',
             {
               name: text(
                 'The volume name that containers use in volumeMounts. Each claim is named <name>-<task>.',
@@ -59,10 +71,6 @@ export const identityShape = closedObject(
                 stringMap('The annotations to set on each PersistentVolumeClaim created from this template.'),
               ),
             },
-            {
-              description:
-                'The name, labels and annotations of the PersistentVolumeClaims created from this template.',
-            },
           ),
           spec: claimSpecShape,
         }),
@@ -71,16 +79,12 @@ export const identityShape = closedObject(
       ),
     ),
     claimRetention: withDefault(
-      closedObject(claimRetentionFields, {
-        description:
-          'Controls when the PersistentVolumeClaims created from volumeClaimTemplates are deleted.',
-      }),
+      describedObject(
+        'Controls when the PersistentVolumeClaims created from volumeClaimTemplates are deleted.',
+        claimRetentionFields,
+      ),
       {},
     ),
-  },
-  {
-    description:
-      'Gives the tasks of a Service job stable names and volumes, as in a StatefulSet. A replacement task is created only after the previous task of its index is deleted. Updates proceed from the highest index to the lowest.',
   },
 );
 

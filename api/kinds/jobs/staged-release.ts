@@ -5,6 +5,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import {
   closedObject,
   count,
+  describedObject,
   durationText,
   intOrPercent,
   list,
@@ -36,7 +37,8 @@ const stepShape = closedObject({
   ),
 });
 
-const errorRateShape = closedObject(
+const errorRateShape = describedObject(
+  'Limits the 5xx responses and failed connections of the new version, as the Ingress and Gateway proxies count them.',
   {
     max: text('The highest acceptable percentage of failed requests.', {
       pattern: '^[0-9]{1,2}(\\.[0-9]{1,4})?%$',
@@ -46,13 +48,10 @@ const errorRateShape = closedObject(
       count('The number of requests that each step needs for a result. Defaults to 20.', { minimum: 1 }),
     ),
   },
-  {
-    description:
-      'Limits the 5xx responses and failed connections of the new version, as the Ingress and Gateway proxies count them.',
-  },
 );
 
-const prometheusShape = closedObject(
+const prometheusShape = describedObject(
+  'Requires every value that a Prometheus query returns to be within bounds.',
   {
     url: text('The base URL of the server, such as http://prometheus.monitoring.svc:9090.', {
       maxLength: 2000,
@@ -64,7 +63,6 @@ const prometheusShape = closedObject(
     min: optional(Type.Number({ description: 'The lowest acceptable value.' })),
     max: optional(Type.Number({ description: 'The highest acceptable value.' })),
   },
-  { description: 'Requires every value that a Prometheus query returns to be within bounds.' },
 );
 
 const gateShape = closedObject({
@@ -78,7 +76,8 @@ const gateShape = closedObject({
   prometheus: optional(prometheusShape),
 });
 
-export const releaseShape = closedObject(
+export const releaseShape = describedObject(
+  'Rolls each new template out in steps, and rolls it back if a gate fails.',
   {
     steps: list(stepShape, 'The steps, in order. After the last one, all remaining tasks are updated.', {
       minItems: 1,
@@ -97,7 +96,6 @@ export const releaseShape = closedObject(
     ),
     startTime: optional(time('The time before which no release starts.')),
   },
-  { description: 'Rolls each new template out in steps, and rolls it back if a gate fails.' },
 );
 
 const gateStatusShape = closedObject({
@@ -114,7 +112,8 @@ const gateStatusShape = closedObject({
   ),
 });
 
-export const releaseStatusShape = closedObject(
+export const releaseStatusShape = describedObject(
+  'The state of the latest staged release. Set by the release controller.',
   {
     version: text('The new version: a template hash, or for a Deployment the name of a ReplicaSet.'),
     previousVersion: text('The version that was stable when the release began.'),
@@ -139,7 +138,6 @@ export const releaseStatusShape = closedObject(
       count('After a rollback, the generation of the Deployment with the restored template.'),
     ),
   },
-  { description: 'The state of the latest staged release. Set by the release controller.' },
 );
 
 export type ReleasePlan = Static<typeof releaseShape>;

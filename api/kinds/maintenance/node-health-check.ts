@@ -12,6 +12,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  describedObject,
   durationText,
   intOrPercent,
   list,
@@ -24,31 +25,26 @@ import {
 } from '../shapes.ts';
 import { durationCauses, hostCommand, nodeCountCauses, nodeSelectorShape } from './fields.ts';
 
-const specShape = closedObject(
-  {
-    nodeSelector: nodeSelectorShape,
-    unhealthyConditions: optional(
-      list(
-        closedObject({
-          type: text('The type of a node condition, such as DiskPressure.', { minLength: 1 }),
-          status: oneOf(['True', 'False', 'Unknown'], 'The status that is unhealthy.'),
-        }),
-        'A node fails the check while it has one of these conditions.',
-      ),
+const specShape = describedObject('Which nodes to check, and how.', {
+  nodeSelector: nodeSelectorShape,
+  unhealthyConditions: optional(
+    list(
+      closedObject({
+        type: text('The type of a node condition, such as DiskPressure.', { minLength: 1 }),
+        status: oneOf(['True', 'False', 'Unknown'], 'The status that is unhealthy.'),
+      }),
+      'A node fails the check while it has one of these conditions.',
     ),
-    command: optional(hostCommand('A node fails the check while this command fails.')),
-    period: withDefault(durationText('How often the command runs, and how long one run may take.'), '30s'),
-    unhealthyAfter: withDefault(durationText('How long a node must fail before it is cordoned.'), '2m'),
-    healthyAfter: withDefault(durationText('How long a node must pass before it is uncordoned.'), '5m'),
-    maxCordoned: withDefault(
-      intOrPercent(
-        'The maximum number or percentage (rounded up) of selected nodes that this check cordons.',
-      ),
-      1,
-    ),
-  },
-  { description: 'Which nodes to check, and how.' },
-);
+  ),
+  command: optional(hostCommand('A node fails the check while this command fails.')),
+  period: withDefault(durationText('How often the command runs, and how long one run may take.'), '30s'),
+  unhealthyAfter: withDefault(durationText('How long a node must fail before it is cordoned.'), '2m'),
+  healthyAfter: withDefault(durationText('How long a node must pass before it is uncordoned.'), '5m'),
+  maxCordoned: withDefault(
+    intOrPercent('The maximum number or percentage (rounded up) of selected nodes that this check cordons.'),
+    1,
+  ),
+});
 
 const cordonedNodeShape = closedObject({
   name: text('The name of the node.'),
@@ -56,34 +52,28 @@ const cordonedNodeShape = closedObject({
   healthySince: optional(time('Since when the node has passed the check.')),
 });
 
-const statusShape = closedObject(
-  {
-    total: optional(count('The number of selected nodes.')),
-    unhealthy: optional(count('The number of nodes that have failed for longer than unhealthyAfter.')),
-    cordoned: optional(
-      list(cordonedNodeShape, 'The nodes that this check has cordoned.', { maxItems: 20_000 }),
-    ),
-    conditions: optional(conditionsShape),
-  },
-  { description: 'The latest results. Set by the controller.' },
-);
+const statusShape = describedObject('The latest results. Set by the controller.', {
+  total: optional(count('The number of selected nodes.')),
+  unhealthy: optional(count('The number of nodes that have failed for longer than unhealthyAfter.')),
+  cordoned: optional(
+    list(cordonedNodeShape, 'The nodes that this check has cordoned.', { maxItems: 20_000 }),
+  ),
+  conditions: optional(conditionsShape),
+});
 
 const description = 'Cordons unhealthy nodes, up to a limit, and uncordons them when they recover.';
 
-const nodeHealthCheckShape = objectShape(
-  names.NodeHealthCheck,
-  { spec: specShape, status: withDefault(statusShape, {}) },
-  description,
-);
+const nodeHealthCheckShape = objectShape(names.NodeHealthCheck, description, {
+  spec: specShape,
+  status: withDefault(statusShape, {}),
+});
 
 export type NodeHealthCheck = Static<typeof nodeHealthCheckShape>;
 export type CordonedNode = Static<typeof cordonedNodeShape>;
 
 export const nodeHealthCheckKind = defineKind<NodeHealthCheck>({
   ...names.NodeHealthCheck,
-  description,
   schema: nodeHealthCheckShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     integerColumn('Nodes', 'The number of selected nodes.', ({ status }) => status.total ?? 0),

@@ -12,6 +12,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  describedObject,
   durationText,
   flag,
   intOrPercent,
@@ -25,90 +26,69 @@ import {
 } from '../shapes.ts';
 import { durationCauses, hostCommand, nodeCountCauses, nodeSelectorShape } from './fields.ts';
 
-const windowShape = closedObject(
+const windowShape = describedObject(
+  'When updates may start. An update that has started continues after the window closes.',
   {
     schedule: text('When the window opens, as a cron expression such as "0 2 * * sat".'),
     duration: durationText('How long the window stays open.'),
     timeZone: optional(text('The IANA time zone of the schedule, such as Europe/Berlin. Defaults to UTC.')),
   },
-  { description: 'When updates may start. An update that has started continues after the window closes.' },
 );
 
-const drainShape = closedObject(
-  {
-    timeout: withDefault(durationText('How long the drain of one node may take.'), '30m'),
-    force: optional(flag('If true, tasks that no controller would recreate are evicted too.')),
-    allowDowntime: optional(
-      flag(
-        'If true, tasks that fit on no other node, such as those with local volumes, are evicted and stay pending until there is room. Disruption budgets still apply.',
-      ),
+const drainShape = describedObject('How each node is drained.', {
+  timeout: withDefault(durationText('How long the drain of one node may take.'), '30m'),
+  force: optional(flag('If true, tasks that no controller would recreate are evicted too.')),
+  allowDowntime: optional(
+    flag(
+      'If true, tasks that fit on no other node, such as those with local volumes, are evicted and stay pending until there is room. Disruption budgets still apply.',
     ),
-  },
-  { description: 'How each node is drained.' },
-);
+  ),
+});
 
-const updateShape = closedObject(
-  {
-    command: hostCommand('The command that updates the node.'),
-    timeout: withDefault(
-      durationText('How long to wait for the command. It is not killed afterwards.'),
-      '30m',
-    ),
-  },
-  { description: 'What to run on each drained node.' },
-);
+const updateShape = describedObject('What to run on each drained node.', {
+  command: hostCommand('The command that updates the node.'),
+  timeout: withDefault(durationText('How long to wait for the command. It is not killed afterwards.'), '30m'),
+});
 
-const rebootShape = closedObject(
-  {
-    policy: withDefault(
-      oneOf(
-        ['Never', 'IfRequired', 'Always'],
-        'Whether to reboot. IfRequired reboots if requiredFile exists.',
-      ),
-      'Never',
-    ),
-    command: optional(hostCommand('The command that reboots the node. Required unless the policy is Never.')),
-    requiredFile: withDefault(
-      text('The file on the node that indicates that a reboot is required.', {
-        pattern: '^/',
-        expected: 'an absolute path',
-      }),
-      '/var/run/reboot-required',
-    ),
-    timeout: withDefault(durationText('How long the node may take to reboot and become ready.'), '15m'),
-  },
-  { description: 'Whether and how each node is rebooted after its update.' },
-);
+const rebootShape = describedObject('Whether and how each node is rebooted after its update.', {
+  policy: withDefault(
+    oneOf(['Never', 'IfRequired', 'Always'], 'Whether to reboot. IfRequired reboots if requiredFile exists.'),
+    'Never',
+  ),
+  command: optional(hostCommand('The command that reboots the node. Required unless the policy is Never.')),
+  requiredFile: withDefault(
+    text('The file on the node that indicates that a reboot is required.', {
+      pattern: '^/',
+      expected: 'an absolute path',
+    }),
+    '/var/run/reboot-required',
+  ),
+  timeout: withDefault(durationText('How long the node may take to reboot and become ready.'), '15m'),
+});
 
-const checkShape = closedObject(
+const checkShape = describedObject(
+  'The check before a node is uncordoned. The node and its per-node tasks in kube-system must always be ready.',
   {
     command: optional(hostCommand('A command that must succeed.')),
     timeout: withDefault(durationText('How long the check may take.'), '10m'),
   },
-  {
-    description:
-      'The check before a node is uncordoned. The node and its per-node tasks in kube-system must always be ready.',
-  },
 );
 
-const specShape = closedObject(
-  {
-    nodeSelector: nodeSelectorShape,
-    concurrency: withDefault(
-      intOrPercent('The maximum number or percentage (rounded up) of selected nodes in progress at once.'),
-      1,
-    ),
-    window: optional(windowShape),
-    drain: withDefault(drainShape, {}),
-    update: optional(updateShape),
-    reboot: withDefault(rebootShape, {}),
-    check: withDefault(checkShape, {}),
-    round: withDefault(count('Increase this number to update all selected nodes again.'), 1),
-    retry: withDefault(count('Increase this number to repeat the step that failed on each failed node.'), 0),
-    suspend: optional(flag('If true, no more updates start.')),
-  },
-  { description: 'Which nodes to update, how, and when.' },
-);
+const specShape = describedObject('Which nodes to update, how, and when.', {
+  nodeSelector: nodeSelectorShape,
+  concurrency: withDefault(
+    intOrPercent('The maximum number or percentage (rounded up) of selected nodes in progress at once.'),
+    1,
+  ),
+  window: optional(windowShape),
+  drain: withDefault(drainShape, {}),
+  update: optional(updateShape),
+  reboot: withDefault(rebootShape, {}),
+  check: withDefault(checkShape, {}),
+  round: withDefault(count('Increase this number to update all selected nodes again.'), 1),
+  retry: withDefault(count('Increase this number to repeat the step that failed on each failed node.'), 0),
+  suspend: optional(flag('If true, no more updates start.')),
+});
 
 const nodeName = text('The name of the node.');
 const allNodes = { maxItems: 20_000 };
@@ -134,7 +114,8 @@ const activeNodeShape = closedObject({
 
 const waitingNodeShape = closedObject({ name: nodeName, message: text('Why the node cannot start.') });
 
-const statusShape = closedObject(
+const statusShape = describedObject(
+  'The progress of the current round. Set by the controller and the scheduler.',
   {
     observedGeneration: optional(count('The metadata.generation that the status is based on.')),
     phase: optional(oneOf(['Running', 'Paused', 'Complete', 'Failed'], 'A one-word summary of the round.')),
@@ -148,16 +129,14 @@ const statusShape = closedObject(
     secondsPerNode: optional(count('The mean time that a node took in the latest round.')),
     conditions: optional(conditionsShape),
   },
-  { description: 'The progress of the current round. Set by the controller and the scheduler.' },
 );
 
 const description = 'Drains, updates, reboots and checks nodes, a few at a time.';
 
-const nodeMaintenanceShape = objectShape(
-  names.NodeMaintenance,
-  { spec: specShape, status: withDefault(statusShape, {}) },
-  description,
-);
+const nodeMaintenanceShape = objectShape(names.NodeMaintenance, description, {
+  spec: specShape,
+  status: withDefault(statusShape, {}),
+});
 
 export type NodeMaintenance = Static<typeof nodeMaintenanceShape>;
 export type ActiveNode = Static<typeof activeNodeShape>;
@@ -165,9 +144,7 @@ export type WaitingNode = Static<typeof waitingNodeShape>;
 
 export const nodeMaintenanceKind = defineKind<NodeMaintenance>({
   ...names.NodeMaintenance,
-  description,
   schema: nodeMaintenanceShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     integerColumn('Round', 'The current round.', ({ spec, status }) => status.round ?? spec.round),

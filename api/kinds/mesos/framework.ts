@@ -10,8 +10,8 @@ import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly 
 import { defaultMesosRole } from '../jobs/job-labels.ts';
 import { names } from '../names.ts';
 import {
-  closedObject,
   count,
+  describedObject,
   flag,
   list,
   objectShape,
@@ -21,7 +21,8 @@ import {
   withDefault,
 } from '../shapes.ts';
 
-const frameworkSpecShape = closedObject(
+const frameworkSpecShape = describedObject(
+  'The framework information that the scheduler provided when it subscribed.',
   {
     roles: withDefault(
       list(
@@ -45,38 +46,29 @@ const frameworkSpecShape = closedObject(
     hostname: optional(text("The host on which the framework's scheduler runs.")),
     webUrl: optional(text("The URL of the framework's web UI.")),
   },
-  { description: 'The framework information that the scheduler provided when it subscribed.' },
 );
 
-const frameworkStatusShape = closedObject(
-  {
-    connected: withDefault(flag("Whether the framework's scheduler is currently connected."), false),
-    suppressedRoles: optional(
-      list(Type.String(), 'The roles for which the framework has suppressed offers.'),
-    ),
-    registeredTime: optional(time("The time at which the framework's scheduler first subscribed.")),
-    reregisteredTime: optional(time("The time at which the framework's scheduler last resubscribed.")),
-    disconnectedTime: optional(time("The time at which the framework's scheduler disconnected.")),
-    tasks: withDefault(count("The number of the framework's tasks that have not terminated."), 0),
-  },
-  { description: 'The most recently observed state of the framework.' },
-);
+const frameworkStatusShape = describedObject('The most recently observed state of the framework.', {
+  connected: withDefault(flag("Whether the framework's scheduler is currently connected."), false),
+  suppressedRoles: optional(list(Type.String(), 'The roles for which the framework has suppressed offers.')),
+  registeredTime: optional(time("The time at which the framework's scheduler first subscribed.")),
+  reregisteredTime: optional(time("The time at which the framework's scheduler last resubscribed.")),
+  disconnectedTime: optional(time("The time at which the framework's scheduler disconnected.")),
+  tasks: withDefault(count("The number of the framework's tasks that have not terminated."), 0),
+});
 
 const description = 'A Mesos-style scheduler that receives resource offers and launches tasks on them.';
 
-const frameworkShape = objectShape(
-  names.Framework,
-  { spec: withDefault(frameworkSpecShape, {}), status: withDefault(frameworkStatusShape, {}) },
-  description,
-);
+const frameworkShape = objectShape(names.Framework, description, {
+  spec: withDefault(frameworkSpecShape, {}),
+  status: withDefault(frameworkStatusShape, {}),
+});
 
 export type Framework = Static<typeof frameworkShape>;
 
 export const frameworkKind = defineKind<Framework>({
   ...names.Framework,
-  description,
   schema: frameworkShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn('Status', "Whether the framework's scheduler is connected.", ({ status }) =>

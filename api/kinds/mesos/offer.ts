@@ -6,30 +6,25 @@
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { closedObject, objectShape, optional, quantities, text } from '../shapes.ts';
+import { describedObject, objectShape, optional, quantities, text } from '../shapes.ts';
 
-const offerSpecShape = closedObject(
-  {
-    framework: text('The name of the Framework that the offer was made to.'),
-    node: text('The name of the node that has the offered resources.'),
-    role: text('The role under which the resources are offered.'),
-    resources: quantities('The offered resources, which are unallocated on the node.'),
-    ports: optional(text('The host port ranges included in the offer, such as 31000-32000.')),
-  },
-  { description: 'The offered resources, and the framework that they are offered to.' },
-);
+const offerSpecShape = describedObject('The offered resources, and the framework that they are offered to.', {
+  framework: text('The name of the Framework that the offer was made to.'),
+  node: text('The name of the node that has the offered resources.'),
+  role: text('The role under which the resources are offered.'),
+  resources: quantities('The offered resources, which are unallocated on the node.'),
+  ports: optional(text('The host port ranges included in the offer, such as 31000-32000.')),
+});
 
 const description = 'Resources on one node that are offered to a Mesos framework for launching tasks.';
 
-const offerShape = objectShape(names.Offer, { spec: offerSpecShape }, description);
+const offerShape = objectShape(names.Offer, description, { spec: offerSpecShape });
 
 export type Offer = Static<typeof offerShape>;
 
 export const offerKind = defineKind<Offer>({
   ...names.Offer,
-  description,
   schema: offerShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     textColumn('Framework', 'The framework that the offer was made to.', ({ spec }) => spec.framework),

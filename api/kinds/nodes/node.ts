@@ -12,6 +12,7 @@ import { names } from '../names.ts';
 import {
   choice,
   closedObject,
+  describedObject,
   flag,
   list,
   objectShape,
@@ -27,35 +28,27 @@ import { defaultNode, defaultNodeStatus, nodeStatusCauses, validateNode } from '
 
 export { taints } from './taints.ts';
 
-export const taintShape = closedObject(
-  {
-    key: text('Qualified name of the taint.'),
-    value: optional(text('The value of the taint.')),
-    effect: oneOf(
-      ['NoSchedule', 'PreferNoSchedule', 'NoExecute'],
-      'The effect of the taint on tasks that do not tolerate it.',
-    ),
-    timeAdded: optional(time('When the taint was added.')),
-  },
-  { description: 'A taint repels tasks that do not tolerate it.' },
-);
+export const taintShape = describedObject('A taint repels tasks that do not tolerate it.', {
+  key: text('Qualified name of the taint.'),
+  value: optional(text('The value of the taint.')),
+  effect: oneOf(
+    ['NoSchedule', 'PreferNoSchedule', 'NoExecute'],
+    'The effect of the taint on tasks that do not tolerate it.',
+  ),
+  timeAdded: optional(time('When the taint was added.')),
+});
 
-const nodeSpecShape = closedObject(
-  {
-    unschedulable: optional(flag('Whether the node is cordoned, so that no new tasks are scheduled on it.')),
-    taints: optional(
-      list(taintShape, 'The taints of the node, which repel tasks that do not tolerate them.'),
-    ),
-    providerID: optional(Type.String()),
-    podCIDR: optional(Type.String()),
-    configSource: optional(opaqueObject('Ignored: the API server removes this field.')),
-    externalID: optional(text('Accepted for Kubernetes compatibility; not used.')),
-    podCIDRs: optional(
-      Type.Array(Type.String(), { 'x-kubernetes-list-type': 'set', 'x-kubernetes-patch-strategy': 'merge' }),
-    ),
-  },
-  { description: 'The desired state of the node.' },
-);
+const nodeSpecShape = describedObject('The desired state of the node.', {
+  unschedulable: optional(flag('Whether the node is cordoned, so that no new tasks are scheduled on it.')),
+  taints: optional(list(taintShape, 'The taints of the node, which repel tasks that do not tolerate them.')),
+  providerID: optional(Type.String()),
+  podCIDR: optional(Type.String()),
+  configSource: optional(opaqueObject('Ignored: the API server removes this field.')),
+  externalID: optional(text('Accepted for Kubernetes compatibility; not used.')),
+  podCIDRs: optional(
+    Type.Array(Type.String(), { 'x-kubernetes-list-type': 'set', 'x-kubernetes-patch-strategy': 'merge' }),
+  ),
+});
 
 const nodeInfoFields = [
   'machineID',
@@ -70,131 +63,127 @@ const nodeInfoFields = [
   'architecture',
 ] as const;
 
-const nodeStatusShape = closedObject(
-  {
-    capacity: optional(quantities('The total resources of the node.')),
-    allocatable: optional(quantities('The resources of the node that are available to tasks.')),
-    reclaimable: optional(
-      quantities(
-        'The CPU and memory that production-priority tasks request but are not expected to use. Lower-priority tasks can run on these resources (overcommit).',
-      ),
+const nodeStatusShape = describedObject('The observed state of the node, reported by its agent.', {
+  capacity: optional(quantities('The total resources of the node.')),
+  allocatable: optional(quantities('The resources of the node that are available to tasks.')),
+  reclaimable: optional(
+    quantities(
+      'The CPU and memory that production-priority tasks request but are not expected to use. Lower-priority tasks can run on these resources (overcommit).',
     ),
-    phase: optional(Type.String()),
-    conditions: optional(
-      conditionsWith({ lastHeartbeatTime: optional(time('When the condition was last checked.')) }),
-    ),
-    addresses: optional(
-      list(
-        closedObject({
-          type: withDefault(text('InternalIP, Hostname, …'), ''),
-          address: withDefault(Type.String(), ''),
-        }),
-        'The addresses at which the node is reachable.',
-        { mapKeys: ['type'] },
-      ),
-    ),
-    daemonEndpoints: optional(
+  ),
+  phase: optional(Type.String()),
+  conditions: optional(
+    conditionsWith({ lastHeartbeatTime: optional(time('When the condition was last checked.')) }),
+  ),
+  addresses: optional(
+    list(
       closedObject({
-        kubeletEndpoint: optional(closedObject({ Port: withDefault(integer('Port of the agent.'), 0) })),
+        type: withDefault(text('InternalIP, Hostname, …'), ''),
+        address: withDefault(Type.String(), ''),
       }),
+      'The addresses at which the node is reachable.',
+      { mapKeys: ['type'] },
     ),
-    nodeInfo: optional(
+  ),
+  daemonEndpoints: optional(
+    closedObject({
+      kubeletEndpoint: optional(closedObject({ Port: withDefault(integer('Port of the agent.'), 0) })),
+    }),
+  ),
+  nodeInfo: optional(
+    closedObject({
+      ...(Object.fromEntries(
+        nodeInfoFields.map((field) => [field, withDefault(Type.String(), '')]),
+      ) as Record<(typeof nodeInfoFields)[number], Type.TString>),
+      swap: optional(
+        closedObject({
+          capacity: optional(Type.Integer({ description: 'The swap memory of the node, in bytes.' })),
+        }),
+      ),
+    }),
+  ),
+  devices: optional(
+    list(
       closedObject({
-        ...(Object.fromEntries(
-          nodeInfoFields.map((field) => [field, withDefault(Type.String(), '')]),
-        ) as Record<(typeof nodeInfoFields)[number], Type.TString>),
-        swap: optional(
+        name: text('The name of the device, unique on the node.', { minLength: 1, maxLength: 63 }),
+        model: optional(
+          text('The model of the GPU. To let tasks select nodes by model, also add it as a node label.'),
+        ),
+      }),
+      'The GPUs of the node. Each GPU provides 1000 of the resource gantry.dev/gpu-milli, which measures thousandths of a GPU.',
+      { mapKeys: ['name'], maxItems: 64 },
+    ),
+  ),
+  volumeDirectory: optional(
+    text('The directory in which the node stores persistent volumes. If unset, the node cannot host them.'),
+  ),
+  volumeTypes: optional(
+    list(
+      text('A volume type, such as nfs, or csi/ followed by the name of a CSI driver.'),
+      'The types of volumes that the node can mount, besides the basic types that every node supports.',
+    ),
+  ),
+  volumeLimits: optional(
+    list(
+      closedObject({
+        type: text('One of volumeTypes.'),
+        count: Type.Integer({ minimum: 0, description: 'The largest number of volumes of this type.' }),
+      }),
+      "How many volumes the node can use at once, for the types that have a limit. These are the limits in the node's CSINode.",
+    ),
+  ),
+  config: optional(opaqueObject('Ignored: the API server removes this field.')),
+  features: optional(
+    closedObject({
+      supplementalGroupsPolicy: optional(
+        choice("Whether the node's runtime supports supplementalGroupsPolicy."),
+      ),
+    }),
+  ),
+  runtimeHandlers: optional(
+    list(
+      closedObject({
+        name: withDefault(text('The name of the handler.'), ''),
+        features: optional(
           closedObject({
-            capacity: optional(Type.Integer({ description: 'The swap memory of the node, in bytes.' })),
+            recursiveReadOnlyMounts: optional(
+              choice('Whether the handler supports recursive read-only mounts.'),
+            ),
+            userNamespaces: optional(choice('Whether the handler supports user namespaces.')),
           }),
         ),
+        agentVersion: optional(text('The version of the agent that reported the handler.')),
       }),
+      'The container runtime handlers that are available on the node.',
     ),
-    devices: optional(
-      list(
-        closedObject({
-          name: text('The name of the device, unique on the node.', { minLength: 1, maxLength: 63 }),
-          model: optional(
-            text('The model of the GPU. To let tasks select nodes by model, also add it as a node label.'),
-          ),
-        }),
-        'The GPUs of the node. Each GPU provides 1000 of the resource gantry.dev/gpu-milli, which measures thousandths of a GPU.',
-        { mapKeys: ['name'], maxItems: 64 },
-      ),
-    ),
-    volumeDirectory: optional(
-      text('The directory in which the node stores persistent volumes. If unset, the node cannot host them.'),
-    ),
-    volumeTypes: optional(
-      list(
-        text('A volume type, such as nfs, or csi/ followed by the name of a CSI driver.'),
-        'The types of volumes that the node can mount, besides the basic types that every node supports.',
-      ),
-    ),
-    volumeLimits: optional(
-      list(
-        closedObject({
-          type: text('One of volumeTypes.'),
-          count: Type.Integer({ minimum: 0, description: 'The largest number of volumes of this type.' }),
-        }),
-        "How many volumes the node can use at once, for the types that have a limit. These are the limits in the node's CSINode.",
-      ),
-    ),
-    config: optional(opaqueObject('Ignored: the API server removes this field.')),
-    features: optional(
+  ),
+  volumesAttached: optional(
+    list(
       closedObject({
-        supplementalGroupsPolicy: optional(
-          choice("Whether the node's runtime supports supplementalGroupsPolicy."),
-        ),
+        name: withDefault(text('The name of the volume.'), ''),
+        devicePath: withDefault(text('The path of its device on the node.'), ''),
       }),
+      'The CSI volumes that are attached to the node.',
     ),
-    runtimeHandlers: optional(
-      list(
-        closedObject({
-          name: withDefault(text('The name of the handler.'), ''),
-          features: optional(
-            closedObject({
-              recursiveReadOnlyMounts: optional(
-                choice('Whether the handler supports recursive read-only mounts.'),
-              ),
-              userNamespaces: optional(choice('Whether the handler supports user namespaces.')),
-            }),
-          ),
-          agentVersion: optional(text('The version of the agent that reported the handler.')),
-        }),
-        'The container runtime handlers that are available on the node.',
-      ),
+  ),
+  volumesInUse: optional(
+    list(Type.String(), 'The CSI volumes that the node may have mounted. They are not detached.'),
+  ),
+  images: optional(
+    list(
+      closedObject({
+        names: withDefault(Type.Array(Type.String()), []),
+        sizeBytes: optional(Type.Integer()),
+      }),
+      'The container images present on the node.',
     ),
-    volumesAttached: optional(
-      list(
-        closedObject({
-          name: withDefault(text('The name of the volume.'), ''),
-          devicePath: withDefault(text('The path of its device on the node.'), ''),
-        }),
-        'The CSI volumes that are attached to the node.',
-      ),
-    ),
-    volumesInUse: optional(
-      list(Type.String(), 'The CSI volumes that the node may have mounted. They are not detached.'),
-    ),
-    images: optional(
-      list(
-        closedObject({
-          names: withDefault(Type.Array(Type.String()), []),
-          sizeBytes: optional(Type.Integer()),
-        }),
-        'The container images present on the node.',
-      ),
-    ),
-  },
-  { description: 'The observed state of the node, reported by its agent.' },
-);
+  ),
+});
 
-const nodeShape = objectShape(
-  names.Node,
-  { spec: withDefault(nodeSpecShape, {}), status: withDefault(nodeStatusShape, {}) },
-  'One machine of the cluster.',
-);
+const nodeShape = objectShape(names.Node, 'One machine of the cluster.', {
+  spec: withDefault(nodeSpecShape, {}),
+  status: withDefault(nodeStatusShape, {}),
+});
 
 export type Node = Static<typeof nodeShape>;
 export type NodeStatus = Static<typeof nodeStatusShape>;
@@ -202,9 +191,7 @@ export type Taint = Static<typeof taintShape>;
 
 export const nodeKind = defineKind<Node>({
   ...names.Node,
-  description: 'One machine of the cluster.',
   schema: nodeShape,
-  statusSubresource: true,
   selectableFields: {
     'spec.unschedulable': ({ spec }) => String(spec.unschedulable ?? false),
   },

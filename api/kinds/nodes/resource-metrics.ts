@@ -44,17 +44,15 @@ export const metricsKinds: readonly AnyKind[] = [nodeMetricsKind, podMetricsKind
 
 function metricsKind(
   own: Pick<KindNames, 'kind' | 'plural' | 'namespaced'>,
-  fields: Parameters<typeof objectShape>[1],
+  fields: Parameters<typeof objectShape>[2],
   description: string,
 ): AnyKind {
   const kindNames = { ...own, group: metricsGroup, version, singular: '', shortNames: [], categories: [] };
   return anyKind(
     defineKind<AnyObject>({
       ...kindNames,
-      description,
       verbs: ['get', 'list'],
-      schema: objectShape(kindNames, fields, description),
-      statusSubresource: false,
+      schema: objectShape(kindNames, description, fields),
       columns: [],
       strategy: {},
     }),

@@ -314,6 +314,7 @@ const status = closed('The most recently observed state of the pod, as reported 
 
 export const podSchema: TSchema = objectShape(
   names.Pod,
+  'A task, presented as a Kubernetes Pod. The Pod and the task are the same object.',
   {
     spec: asShape(withChanges(without(mergeSchemas(taskSpecShape, spec), taskOnlyFields), specChanges)),
     // `hostIPs` is a list of strings in a Task, but a list of objects in a Pod.
@@ -329,7 +330,6 @@ export const podSchema: TSchema = objectShape(
       {},
     ),
   },
-  'A task, presented as a Kubernetes Pod. The Pod and the task are the same object.',
 );
 
 /**

@@ -46,9 +46,7 @@ const knownSpecWarnings = new JsonMemo<readonly string[]>(100);
 
 export const podKind = defineKind<Pod>({
   ...names.Pod,
-  description: 'A task, presented as a Kubernetes Pod. The Pod and the task are the same object.',
   schema: podSchema,
-  statusSubresource: true,
   view: podView,
   selectableFields: {
     'spec.nodeName': ({ spec }) => spec.nodeName,

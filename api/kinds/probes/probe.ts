@@ -13,6 +13,7 @@ import { names } from '../names.ts';
 import {
   closedObject,
   count,
+  describedObject,
   list,
   objectShape,
   oneOf,
@@ -36,114 +37,97 @@ const host = text(
 );
 const port = count('The port of the target.', { minimum: 1, maximum: 65535 });
 
-const httpShape = closedObject(
-  {
-    url: text('The http:// or https:// URL to request with GET. Redirects are followed.', {
-      minLength: 1,
-      maxLength: 2048,
+const httpShape = describedObject('Checks the target with an HTTP GET request.', {
+  url: text('The http:// or https:// URL to request with GET. Redirects are followed.', {
+    minLength: 1,
+    maxLength: 2048,
+  }),
+  status: optional(
+    count('The expected HTTP status code. If unset, any code from 200 to 299 is a success.', {
+      minimum: 100,
+      maximum: 599,
     }),
-    status: optional(
-      count('The expected HTTP status code. If unset, any code from 200 to 299 is a success.', {
-        minimum: 100,
-        maximum: 599,
-      }),
+  ),
+  text: optional(
+    text('Text that must appear in the first megabyte of the response body.', {
+      minLength: 1,
+      maxLength: 1024,
+    }),
+  ),
+  caBundle: optional(
+    text(
+      "Base64-encoded PEM CA certificates used to verify the server's certificate. Defaults to the CAs that Node.js trusts.",
     ),
-    text: optional(
-      text('Text that must appear in the first megabyte of the response body.', {
-        minLength: 1,
-        maxLength: 1024,
-      }),
-    ),
-    caBundle: optional(
-      text(
-        "Base64-encoded PEM CA certificates used to verify the server's certificate. Defaults to the CAs that Node.js trusts.",
-      ),
-    ),
-  },
-  { description: 'Checks the target with an HTTP GET request.' },
-);
+  ),
+});
 
-const dnsShape = closedObject(
-  {
-    name: text('The DNS name to look up.', { minLength: 1, maxLength: 253 }),
-    type: withDefault(
-      oneOf(['A', 'AAAA', 'CNAME', 'MX', 'NS', 'SRV', 'TXT'], 'The type of DNS record to look up.'),
-      'A',
+const dnsShape = describedObject('Checks that a DNS name resolves.', {
+  name: text('The DNS name to look up.', { minLength: 1, maxLength: 253 }),
+  type: withDefault(
+    oneOf(['A', 'AAAA', 'CNAME', 'MX', 'NS', 'SRV', 'TXT'], 'The type of DNS record to look up.'),
+    'A',
+  ),
+  answer: optional(
+    text('A value that must appear among the returned records.', { minLength: 1, maxLength: 1024 }),
+  ),
+  server: optional(
+    text(
+      'The IP address of the DNS server to query, with :port if the port is not 53. Defaults to the resolvers of the machine that runs the check.',
     ),
-    answer: optional(
-      text('A value that must appear among the returned records.', { minLength: 1, maxLength: 1024 }),
-    ),
-    server: optional(
-      text(
-        'The IP address of the DNS server to query, with :port if the port is not 53. Defaults to the resolvers of the machine that runs the check.',
-      ),
-    ),
-  },
-  { description: 'Checks that a DNS name resolves.' },
-);
+  ),
+});
 
-const specShape = closedObject(
-  {
-    http: optional(httpShape),
-    tcp: optional(
-      closedObject(
-        { host, port },
-        { description: 'Checks that a TCP connection to the target can be opened.' },
-      ),
-    ),
-    grpc: optional(
-      closedObject(
-        {
-          host,
-          port,
-          service: optional(
-            text(
-              'The name of the gRPC service to check. If unset, the overall health of the server is checked.',
-              { maxLength: 253 },
-            ),
+const specShape = describedObject('The target to check, and how often to check it.', {
+  http: optional(httpShape),
+  tcp: optional(describedObject('Checks that a TCP connection to the target can be opened.', { host, port })),
+  grpc: optional(
+    describedObject(
+      'Checks the target with the gRPC health checking protocol (grpc.health.v1.Health), without TLS.',
+      {
+        host,
+        port,
+        service: optional(
+          text(
+            'The name of the gRPC service to check. If unset, the overall health of the server is checked.',
+            { maxLength: 253 },
           ),
-        },
-        {
-          description:
-            'Checks the target with the gRPC health checking protocol (grpc.health.v1.Health), without TLS.',
-        },
-      ),
+        ),
+      },
     ),
-    dns: optional(dnsShape),
-    periodSeconds: withDefault(
-      count('The number of seconds between checks.', { minimum: 5, maximum: 3600 }),
-      30,
+  ),
+  dns: optional(dnsShape),
+  periodSeconds: withDefault(
+    count('The number of seconds between checks.', { minimum: 5, maximum: 3600 }),
+    30,
+  ),
+  timeoutSeconds: withDefault(
+    count('The number of seconds after which a check times out.', { minimum: 1, maximum: 30 }),
+    5,
+  ),
+  failureThreshold: withDefault(
+    count('The number of consecutive failed checks after which the state becomes Down.', {
+      minimum: 1,
+      maximum: 100,
+    }),
+    2,
+  ),
+  certificateDays: withDefault(
+    count("Raises an alert when the target's TLS certificate expires within this number of days.", {
+      maximum: 365,
+    }),
+    14,
+  ),
+  objective: optional(
+    text(
+      'The availability objective (SLO): the percentage of checks that must succeed over 30 days, such as 99.9%.',
+      {
+        pattern: '^[1-9][0-9](\\.[0-9]{1,4})?%$',
+        expected: 'a percentage from 10% to 99.9999% without a space, such as 99.9%',
+      },
     ),
-    timeoutSeconds: withDefault(
-      count('The number of seconds after which a check times out.', { minimum: 1, maximum: 30 }),
-      5,
-    ),
-    failureThreshold: withDefault(
-      count('The number of consecutive failed checks after which the state becomes Down.', {
-        minimum: 1,
-        maximum: 100,
-      }),
-      2,
-    ),
-    certificateDays: withDefault(
-      count("Raises an alert when the target's TLS certificate expires within this number of days.", {
-        maximum: 365,
-      }),
-      14,
-    ),
-    objective: optional(
-      text(
-        'The availability objective (SLO): the percentage of checks that must succeed over 30 days, such as 99.9%.',
-        {
-          pattern: '^[1-9][0-9](\\.[0-9]{1,4})?%$',
-          expected: 'a percentage from 10% to 99.9999% without a space, such as 99.9%',
-        },
-      ),
-    ),
-    notify: optional(notifyShape),
-  },
-  { description: 'The target to check, and how often to check it.' },
-);
+  ),
+  notify: optional(notifyShape),
+});
 
 const bucketsShape = (size: string) =>
   optional(
@@ -159,7 +143,8 @@ const bucketsShape = (size: string) =>
     ),
   );
 
-const statusShape = closedObject(
+const statusShape = describedObject(
+  "The current state of the Probe's target, and the history of check results.",
   {
     state: optional(
       oneOf(['Up', 'Down'], 'Whether the target is Up or Down, according to the most recent checks.'),
@@ -175,15 +160,12 @@ const statusShape = closedObject(
     ),
     certificateEndTime: optional(time("The time at which the target's TLS certificate expires.")),
     history: optional(
-      closedObject(
+      describedObject(
+        'The number of successful and failed checks per five minutes, per hour and per day. Periods without any checks are omitted.',
         {
           minutes: bucketsShape('The number of successful and failed checks in each five-minute period.'),
           hours: bucketsShape('The number of successful and failed checks in each one-hour period.'),
           days: bucketsShape('The results of the checks, aggregated per day.'),
-        },
-        {
-          description:
-            'The number of successful and failed checks per five minutes, per hour and per day. Periods without any checks are omitted.',
         },
       ),
     ),
@@ -192,17 +174,15 @@ const statusShape = closedObject(
     ),
     notifications: optional(notificationsShape),
   },
-  { description: "The current state of the Probe's target, and the history of check results." },
 );
 
 const description =
   'Periodically checks a service over the network, as its clients would, and records its availability. The checks run in the probe controller, not in the tasks of the service.';
 
-const probeShape = objectShape(
-  names.Probe,
-  { spec: specShape, status: withDefault(statusShape, {}) },
-  description,
-);
+const probeShape = objectShape(names.Probe, description, {
+  spec: specShape,
+  status: withDefault(statusShape, {}),
+});
 
 export type Probe = Static<typeof probeShape>;
 
@@ -216,9 +196,7 @@ const shareColumn = (name: string, windowMs: number) =>
 
 export const probeKind = defineKind<Probe>({
   ...names.Probe,
-  description,
   schema: probeShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn(

@@ -89,11 +89,10 @@ const scalarShapes: Readonly<Record<ScalarType, TSchema>> = {
 /** Builds a kind's schema from its protobuf message. Pass `message` if its name differs from the kind's. */
 export function kindShape(kindNames: KindNames, description: string, message = kindNames.kind): TSchema {
   const { metadata: _metadata, status, ...properties } = propertiesOf(message);
-  return objectShape(
-    kindNames,
-    { ...properties, ...(status ? { status: withDefault(status, {}) } : {}) },
-    description,
-  );
+  return objectShape(kindNames, description, {
+    ...properties,
+    ...(status ? { status: withDefault(status, {}) } : {}),
+  });
 }
 
 /** Builds the schema of the first of the messages, which may refer to the others. */

@@ -32,9 +32,7 @@ const description =
 
 export const limitRangeKind = defineKind<LimitRange>({
   ...names.LimitRange,
-  description,
   schema: kindShape(names.LimitRange, description),
-  statusSubresource: false,
   columns: [nameColumn, { ...ageColumn, name: 'Created At' }],
   strategy: {
     applyDefaults: ({ spec }) => {

@@ -37,9 +37,7 @@ const scopeNames = [
 
 export const resourceQuotaKind = defineKind<ResourceQuota>({
   ...names.ResourceQuota,
-  description,
   schema: kindShape(names.ResourceQuota, description),
-  statusSubresource: true,
   columns: [
     nameColumn,
     usedColumn(

@@ -13,9 +13,9 @@ import { resourceAmounts } from '../../meta/quantity.ts';
 import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
-  closedObject,
   conditionsShape,
   count,
+  describedObject,
   objectShape,
   optional,
   quantities,
@@ -36,88 +36,79 @@ const maxUnits = 500;
 
 const { nodeSelector, affinity, topologySpreadConstraints, tolerations } = templateSpecFields;
 
-const reservationSpecShape = closedObject(
-  {
-    count: withDefault(
-      count(
-        'The number of placeholder tasks to create. A placeholder task only holds capacity: each one reserves the amount in spec.resources on one node.',
-        {
-          minimum: 1,
-          maximum: maxUnits,
-        },
-      ),
-      1,
+const reservationSpecShape = describedObject('The capacity to reserve, and when and where to reserve it.', {
+  count: withDefault(
+    count(
+      'The number of placeholder tasks to create. A placeholder task only holds capacity: each one reserves the amount in spec.resources on one node.',
+      {
+        minimum: 1,
+        maximum: maxUnits,
+      },
     ),
-    resources: quantities(
-      'The resources to reserve, such as {cpu: 4, memory: 16Gi}. The Reservation creates spec.count placeholder tasks, each of which holds this amount. The amount must fit on one node.',
+    1,
+  ),
+  resources: quantities(
+    'The resources to reserve, such as {cpu: 4, memory: 16Gi}. The Reservation creates spec.count placeholder tasks, each of which holds this amount. The amount must fit on one node.',
+  ),
+  from: optional(
+    text(
+      'The time from which the capacity must be available: a timestamp such as 2027-01-31T02:00:00Z, or a time of day such as 02:00 for a daily reservation. Defaults to now.',
+      { expected: expectedTime },
     ),
-    from: optional(
-      text(
-        'The time from which the capacity must be available: a timestamp such as 2027-01-31T02:00:00Z, or a time of day such as 02:00 for a daily reservation. Defaults to now.',
-        { expected: expectedTime },
-      ),
+  ),
+  until: optional(
+    text(
+      'The time at which the reservation ends, in the same format as `from`. If unset, it lasts until it is deleted.',
+      { expected: expectedTime },
     ),
-    until: optional(
-      text(
-        'The time at which the reservation ends, in the same format as `from`. If unset, it lasts until it is deleted.',
-        { expected: expectedTime },
-      ),
+  ),
+  timeZone: optional(
+    text('The IANA time zone for a daily reservation, such as Europe/Berlin. Defaults to UTC.'),
+  ),
+  priorityClassName: withDefault(
+    text(
+      'The PriorityClass of the placeholder tasks that hold the reserved capacity. When the Reservation starts, the placeholders preempt tasks of lower priority if necessary.',
     ),
-    timeZone: optional(
-      text('The IANA time zone for a daily reservation, such as Europe/Berlin. Defaults to UTC.'),
-    ),
-    priorityClassName: withDefault(
-      text(
-        'The PriorityClass of the placeholder tasks that hold the reserved capacity. When the Reservation starts, the placeholders preempt tasks of lower priority if necessary.',
-      ),
-      'production',
-    ),
-    nodeSelector,
-    affinity,
-    topologySpreadConstraints,
-    tolerations,
-  },
-  { description: 'The capacity to reserve, and when and where to reserve it.' },
-);
+    'production',
+  ),
+  nodeSelector,
+  affinity,
+  topologySpreadConstraints,
+  tolerations,
+});
 
-const reservationStatusShape = closedObject(
-  {
-    placed: withDefault(
-      count(
-        'The number of placeholder tasks that are bound to a node. A placeholder task runs nothing; it only holds capacity for the Reservation.',
-      ),
-      0,
+const reservationStatusShape = describedObject('The most recently observed state of the reservation.', {
+  placed: withDefault(
+    count(
+      'The number of placeholder tasks that are bound to a node. A placeholder task runs nothing; it only holds capacity for the Reservation.',
     ),
-    tasks: withDefault(count('The number of tasks that use the reserved capacity.'), 0),
-    from: optional(time("The start of the reservation's current or next active period.")),
-    until: optional(time("The end of the reservation's current or next active period.")),
-    earliest: optional(
-      time(
-        'The earliest time at which the cluster is expected to have enough free capacity for the reservation, if it does not have enough yet.',
-      ),
+    0,
+  ),
+  tasks: withDefault(count('The number of tasks that use the reserved capacity.'), 0),
+  from: optional(time("The start of the reservation's current or next active period.")),
+  until: optional(time("The end of the reservation's current or next active period.")),
+  earliest: optional(
+    time(
+      'The earliest time at which the cluster is expected to have enough free capacity for the reservation, if it does not have enough yet.',
     ),
-    conditions: optional(conditionsShape),
-    observedGeneration: optional(count('The generation of the spec that this status describes.')),
-  },
-  { description: 'The most recently observed state of the reservation.' },
-);
+  ),
+  conditions: optional(conditionsShape),
+  observedGeneration: optional(count('The generation of the spec that this status describes.')),
+});
 
 const description =
   'A Reservation sets aside capacity on nodes. A task uses that capacity by setting the label gantry.dev/reservation to the name of the Reservation.';
 
-const reservationShape = objectShape(
-  names.Reservation,
-  { spec: reservationSpecShape, status: withDefault(reservationStatusShape, {}) },
-  description,
-);
+const reservationShape = objectShape(names.Reservation, description, {
+  spec: reservationSpecShape,
+  status: withDefault(reservationStatusShape, {}),
+});
 
 export type Reservation = Static<typeof reservationShape>;
 
 export const reservationKind = defineKind<Reservation>({
   ...names.Reservation,
-  description,
   schema: reservationShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn(

@@ -19,6 +19,7 @@ export { type Band, bandOf, bands, defaultPriorityClassName } from './priority-b
 
 const priorityClassShape = objectShape(
   names.PriorityClass,
+  'Maps a priority class name to an integer priority.',
   {
     value: withDefault(
       Type.Integer({
@@ -41,7 +42,6 @@ const priorityClassShape = objectShape(
       'PreemptLowerPriority',
     ),
   },
-  'Maps a priority class name to an integer priority.',
 );
 
 export type PriorityClass = Static<typeof priorityClassShape>;
@@ -80,9 +80,7 @@ function annotationCauses({ metadata, globalDefault }: PriorityClass): Cause[] {
 
 export const priorityClassKind = defineKind<PriorityClass>({
   ...names.PriorityClass,
-  description: 'Maps a priority class name to an integer priority.',
   schema: priorityClassShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     integerColumn('Value', 'The priority value.', ({ value }) => value),

@@ -17,9 +17,9 @@ import { type ResourceList, resourceAmounts } from '../../meta/quantity.ts';
 import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names, queueFinalizer } from '../names.ts';
 import {
-  closedObject,
   conditionsShape,
   count,
+  describedObject,
   objectShape,
   optional,
   quantities,
@@ -29,49 +29,47 @@ import {
 } from '../shapes.ts';
 import { totalUsage } from './queue-usage.ts';
 
-const queueSpecShape = closedObject(
-  {
-    parent: optional(
-      text(
-        "The name of the parent Queue. The parent's guarantee and limit cover all queues below it, and its children get its idle capacity before other queues do. If unset, the queue is at the top level.",
-        { minLength: 1 },
-      ),
+const queueSpecShape = describedObject('The parent, resource guarantee, limit and weight of the queue.', {
+  parent: optional(
+    text(
+      "The name of the parent Queue. The parent's guarantee and limit cover all queues below it, and its children get its idle capacity before other queues do. If unset, the queue is at the top level.",
+      { minLength: 1 },
     ),
-    guaranteed: withDefault(
-      quantities(
-        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The queue can exceed this amount by borrowing the unused guarantees of other queues. All queues together can use at most the sum of their guarantees, even if the cluster has more capacity.',
-      ),
-      {},
+  ),
+  guaranteed: withDefault(
+    quantities(
+      'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The queue can exceed this amount by borrowing the unused guarantees of other queues. All queues together can use at most the sum of their guarantees, even if the cluster has more capacity.',
     ),
-    limit: withDefault(
-      quantities(
-        'The maximum resources that the jobs in this queue and in all queues below it may use together. If unset, there is no limit.',
-      ),
-      {},
+    {},
+  ),
+  limit: withDefault(
+    quantities(
+      'The maximum resources that the jobs in this queue and in all queues below it may use together. If unset, there is no limit.',
     ),
-    weight: withDefault(
-      count(
-        "The weight of this queue when several queues compete to borrow other queues' unused guaranteed resources. A queue with a higher weight receives a larger share than its siblings.",
-        { minimum: 1, maximum: 1000 },
-      ),
-      1,
+    {},
+  ),
+  weight: withDefault(
+    count(
+      "The weight of this queue when several queues compete to borrow other queues' unused guaranteed resources. A queue with a higher weight receives a larger share than its siblings.",
+      { minimum: 1, maximum: 1000 },
     ),
-    usageHalfLifeSeconds: optional(
-      count(
-        'Makes fair sharing account for past usage. The queue gets idle capacity after siblings that have borrowed less lately, and what it borrowed counts half as much after this time. If unset, the value of the parent applies. Without a value, only current usage counts.',
-        { minimum: 1 },
-      ),
+    1,
+  ),
+  usageHalfLifeSeconds: optional(
+    count(
+      'Makes fair sharing account for past usage. The queue gets idle capacity after siblings that have borrowed less lately, and what it borrowed counts half as much after this time. If unset, the value of the parent applies. Without a value, only current usage counts.',
+      { minimum: 1 },
     ),
-    starvationSeconds: optional(
-      count(
-        'How long after its creation a job that does not fit can be overtaken by smaller jobs. After this time, the queue keeps capacity free for the job. If unset, the value of the parent applies. The default is 3600 for a queue that has a parent or children. In other queues, smaller jobs can by default always overtake.',
-      ),
+  ),
+  starvationSeconds: optional(
+    count(
+      'How long after its creation a job that does not fit can be overtaken by smaller jobs. After this time, the queue keeps capacity free for the job. If unset, the value of the parent applies. The default is 3600 for a queue that has a parent or children. In other queues, smaller jobs can by default always overtake.',
     ),
-  },
-  { description: 'The parent, resource guarantee, limit and weight of the queue.' },
-);
+  ),
+});
 
-const borrowingShape = closedObject(
+const borrowingShape = describedObject(
+  'The record of past usage for fair sharing. Set only if the queue has or inherits `usageHalfLifeSeconds`.',
   {
     current: quantities('The usage beyond the guarantee. It has not changed since the time in `since`.'),
     since: time('The time at which the amounts in `current` last changed.'),
@@ -83,10 +81,6 @@ const borrowingShape = closedObject(
     }),
     halfLifeSeconds: count('The half-life of the average.', { minimum: 1 }),
   },
-  {
-    description:
-      'The record of past usage for fair sharing. Set only if the queue has or inherits `usageHalfLifeSeconds`.',
-  },
 );
 
 const usageFields = {
@@ -96,14 +90,15 @@ const usageFields = {
   borrowing: optional(borrowingShape),
 };
 
-const queueStatusShape = closedObject(
+const queueStatusShape = describedObject(
+  'The number of admitted and waiting tasks, and the total resource requests of the admitted tasks, as last computed by the queue controller.',
   {
     ...usageFields,
     subtree: optional(
-      closedObject(usageFields, {
-        description:
-          "For a queue with children, the totals of the queue and all queues below it. The other fields of the status count only the queue's own jobs.",
-      }),
+      describedObject(
+        "For a queue with children, the totals of the queue and all queues below it. The other fields of the status count only the queue's own jobs.",
+        usageFields,
+      ),
     ),
     conditions: optional(conditionsShape),
     turn: optional(
@@ -112,28 +107,21 @@ const queueStatusShape = closedObject(
       ),
     ),
   },
-  {
-    description:
-      'The number of admitted and waiting tasks, and the total resource requests of the admitted tasks, as last computed by the queue controller.',
-  },
 );
 
 const description =
   'A shared resource quota for a group of jobs, with a guarantee, a limit, and borrowing of idle capacity from other queues.';
 
-const queueShape = objectShape(
-  names.Queue,
-  { spec: withDefault(queueSpecShape, {}), status: withDefault(queueStatusShape, {}) },
-  description,
-);
+const queueShape = objectShape(names.Queue, description, {
+  spec: withDefault(queueSpecShape, {}),
+  status: withDefault(queueStatusShape, {}),
+});
 
 export type Queue = Static<typeof queueShape>;
 
 export const queueKind = defineKind<Queue>({
   ...names.Queue,
-  description,
   schema: queueShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn(

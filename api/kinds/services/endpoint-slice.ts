@@ -15,6 +15,7 @@ import {
   choice,
   closedObject,
   count,
+  describedObject,
   flag,
   list,
   objectReferenceShape,
@@ -46,60 +47,51 @@ const hintsShape = (what: string) =>
     ),
   );
 
-const endpointShape = closedObject(
-  {
-    addresses: Type.Array(Type.String(), {
-      minItems: 1,
-      maxItems: 100,
-      description: 'The addresses of the endpoint. Only the first is used.',
+const endpointShape = describedObject('A backend of the Service.', {
+  addresses: Type.Array(Type.String(), {
+    minItems: 1,
+    maxItems: 100,
+    description: 'The addresses of the endpoint. Only the first is used.',
+  }),
+  conditions: withDefault(
+    closedObject({
+      ready: optional(choice('Whether the endpoint accepts connections and is not terminating.')),
+      serving: optional(choice('Whether the endpoint accepts connections, even if it is terminating.')),
+      terminating: optional(flag('Whether the endpoint is terminating.')),
     }),
-    conditions: withDefault(
-      closedObject({
-        ready: optional(choice('Whether the endpoint accepts connections and is not terminating.')),
-        serving: optional(choice('Whether the endpoint accepts connections, even if it is terminating.')),
-        terminating: optional(flag('Whether the endpoint is terminating.')),
-      }),
-      {},
-    ),
-    hostname: optional(exactText('The DNS host name of the endpoint within a headless Service.')),
-    nodeName: optional(exactText('The node that hosts the endpoint.')),
-    zone: optional(exactText('The zone of the endpoint.')),
-    targetRef: optional(objectReferenceShape),
-    hints: optional(
-      closedObject(
-        {
-          forZones: hintsShape('zone'),
-          forNodes: hintsShape('node'),
-          [trafficShareHint]: optional(
-            Type.Unsafe<object>(opaqueObject("The share of the Service's traffic for a new version.")),
-          ),
-        },
-        { description: 'Hints about which clients should use the endpoint.' },
+    {},
+  ),
+  hostname: optional(exactText('The DNS host name of the endpoint within a headless Service.')),
+  nodeName: optional(exactText('The node that hosts the endpoint.')),
+  zone: optional(exactText('The zone of the endpoint.')),
+  targetRef: optional(objectReferenceShape),
+  hints: optional(
+    describedObject('Hints about which clients should use the endpoint.', {
+      forZones: hintsShape('zone'),
+      forNodes: hintsShape('node'),
+      [trafficShareHint]: optional(
+        Type.Unsafe<object>(opaqueObject("The share of the Service's traffic for a new version.")),
       ),
-    ),
-    deprecatedTopology: optional(stringMap('Ignored: the API server removes this field.')),
-  },
-  { description: 'A backend of the Service.' },
-);
+    }),
+  ),
+  deprecatedTopology: optional(stringMap('Ignored: the API server removes this field.')),
+});
 
-const endpointPortShape = closedObject(
-  {
-    name: withDefault(text('The name of the Service port, or empty if the port is unnamed.'), ''),
-    protocol: withDefault(exactlyOneOf(['TCP', 'UDP', 'SCTP'], 'Transport protocol.'), 'TCP'),
-    port: optional(count('The port number on which the endpoints receive traffic.', { maximum: 65535 })),
-    appProtocol: optional(exactText('The application protocol of the port, such as http.')),
-  },
-  { description: 'A port that every endpoint in the slice exposes.' },
-);
+const endpointPortShape = describedObject('A port that every endpoint in the slice exposes.', {
+  name: withDefault(text('The name of the Service port, or empty if the port is unnamed.'), ''),
+  protocol: withDefault(exactlyOneOf(['TCP', 'UDP', 'SCTP'], 'Transport protocol.'), 'TCP'),
+  port: optional(count('The port number on which the endpoints receive traffic.', { maximum: 65535 })),
+  appProtocol: optional(exactText('The application protocol of the port, such as http.')),
+});
 
 const endpointSliceShape = objectShape(
   names.EndpointSlice,
+  'An EndpointSlice lists a subset of the endpoints of a Service.',
   {
     addressType: oneOf(['IPv4', 'IPv6', 'FQDN'], 'The type of the addresses in the slice. Immutable.'),
     endpoints: withDefault(list(endpointShape, 'The endpoints in the slice.'), []),
     ports: withDefault(list(endpointPortShape, 'The ports exposed by every endpoint in the slice.'), []),
   },
-  'An EndpointSlice lists a subset of the endpoints of a Service.',
 );
 
 export type EndpointSlice = Static<typeof endpointSliceShape>;
@@ -108,9 +100,7 @@ export type EndpointPort = Static<typeof endpointPortShape>;
 
 export const endpointSliceKind = defineKind<EndpointSlice>({
   ...names.EndpointSlice,
-  description: 'An EndpointSlice lists a subset of the endpoints of a Service.',
   schema: endpointSliceShape,
-  statusSubresource: false,
   isInternal: isInternalSlice,
   columns: [
     nameColumn,

@@ -55,9 +55,7 @@ const endpointsCauses = rules<MessageFields<'Endpoints'>>({
 
 export const endpointsKind = defineKind<Endpoints>({
   ...names.Endpoints,
-  description: 'Endpoints lists the backend addresses and ports of a Service.',
   schema: kindShape(names.Endpoints, 'Endpoints lists the backend addresses and ports of a Service.'),
-  statusSubresource: false,
   columns: [
     nameColumn,
     textColumn(

@@ -24,9 +24,7 @@ export type { Service, ServicePort } from './service-schema.ts';
 
 export const serviceKind = defineKind<Service>({
   ...names.Service,
-  description: 'A Service gives a set of tasks a stable DNS name and IP address.',
   schema: serviceShape,
-  statusSubresource: true,
   selectableFields: {
     'spec.clusterIP': ({ spec }) => spec.clusterIP,
     'spec.type': ({ spec }) => spec.type,

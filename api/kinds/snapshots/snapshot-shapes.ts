@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
 import { forbidden } from '../causes.ts';
-import { closedObject, oneOf, optional, text, time } from '../shapes.ts';
+import { describedObject, oneOf, optional, text, time } from '../shapes.ts';
 
 /** Older clusters may hold these kinds as custom resources of any version, so they are read like custom resources. */
 export const formerlyCustom = { storageVersion: 'v1', earlierVersions: [] } as const;
@@ -12,12 +12,12 @@ export const deletionPolicyShape = oneOf(
   'Whether the VolumeSnapshotContent and its data are deleted with the VolumeSnapshot.',
 );
 
-export const snapshotErrorShape = closedObject(
+export const snapshotErrorShape = describedObject(
+  'The latest error. It is removed when an attempt succeeds.',
   {
     time: optional(time('When the error occurred.')),
     message: optional(text('What went wrong.')),
   },
-  { description: 'The latest error. It is removed when an attempt succeeds.' },
 );
 
 /** Requires exactly one of the fields of `spec.source`, and rejects changes to it. */

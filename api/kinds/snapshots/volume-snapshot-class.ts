@@ -9,27 +9,20 @@ import { deletionPolicyShape, formerlyCustom } from './snapshot-shapes.ts';
 const description =
   'A VolumeSnapshotClass defines which driver takes a snapshot, and whether its data is retained.';
 
-const classShape = objectShape(
-  names.VolumeSnapshotClass,
-  {
-    driver: text(
-      `The CSI driver that takes the snapshots. ${localProvisioner} copies a volume on its node.`,
-      { minLength: 1 },
-    ),
-    deletionPolicy: deletionPolicyShape,
-    parameters: optional(stringMap('Parameters for the CSI driver.')),
-  },
-  description,
-);
+const classShape = objectShape(names.VolumeSnapshotClass, description, {
+  driver: text(`The CSI driver that takes the snapshots. ${localProvisioner} copies a volume on its node.`, {
+    minLength: 1,
+  }),
+  deletionPolicy: deletionPolicyShape,
+  parameters: optional(stringMap('Parameters for the CSI driver.')),
+});
 
 export type VolumeSnapshotClass = Static<typeof classShape>;
 
 export const volumeSnapshotClassKind = defineKind<VolumeSnapshotClass>({
   ...names.VolumeSnapshotClass,
   ...formerlyCustom,
-  description,
   schema: classShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     textColumn('Driver', 'The driver that takes the snapshots.', ({ driver }) => driver),

@@ -5,7 +5,7 @@ import { formatBytes } from '../../meta/quantity.ts';
 import { requiredValue } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { choice, closedObject, objectReferenceShape, objectShape, optional, text } from '../shapes.ts';
+import { choice, describedObject, objectReferenceShape, objectShape, optional, text } from '../shapes.ts';
 import { deletionPolicyShape, formerlyCustom, snapshotErrorShape, sourceCauses } from './snapshot-shapes.ts';
 
 const description =
@@ -13,60 +13,43 @@ const description =
 
 const int64 = (about: string) => Type.Integer({ format: 'int64', minimum: 0, description: about });
 
-const contentShape = objectShape(
-  names.VolumeSnapshotContent,
-  {
-    spec: closedObject(
-      {
-        volumeSnapshotRef: {
-          ...objectReferenceShape,
-          description: 'The VolumeSnapshot that this content belongs to.',
-        } as typeof objectReferenceShape,
-        deletionPolicy: deletionPolicyShape,
-        driver: text('The CSI driver that holds the data, or gantry.dev/local.', { minLength: 1 }),
-        volumeSnapshotClassName: optional(text('The VolumeSnapshotClass that the snapshot was taken with.')),
-        source: closedObject(
-          {
-            volumeHandle: optional(text("The driver's ID of the volume to take a snapshot of.")),
-            snapshotHandle: optional(text("The driver's ID of a snapshot that exists already.")),
-          },
-          { description: 'Where the data comes from. Set exactly one field.' },
-        ),
-        sourceVolumeMode: optional(text('The volumeMode of the volume: Filesystem or Block.')),
-      },
-      { description: 'The snapshot in the storage system.' },
-    ),
-    status: optional(
-      closedObject(
-        {
-          snapshotHandle: optional(
-            text(
-              "The driver's ID of the snapshot. For a local snapshot, the PersistentVolume that holds it.",
-            ),
-          ),
-          creationTime: optional(int64('When the snapshot was taken, in nanoseconds since 1970.')),
-          restoreSize: optional(int64('The size of the snapshot, in bytes.')),
-          readyToUse: optional(choice('Whether claims can be filled from the snapshot.')),
-          error: optional(snapshotErrorShape),
-          volumeGroupSnapshotHandle: optional(
-            text("The driver's ID of the group snapshot. Gantry stores this field but does not use it."),
-          ),
-        },
-        { description: 'The state that the driver reports.' },
+const contentShape = objectShape(names.VolumeSnapshotContent, description, {
+  spec: describedObject('The snapshot in the storage system.', {
+    volumeSnapshotRef: {
+      ...objectReferenceShape,
+      description: 'The VolumeSnapshot that this content belongs to.',
+    } as typeof objectReferenceShape,
+    deletionPolicy: deletionPolicyShape,
+    driver: text('The CSI driver that holds the data, or gantry.dev/local.', { minLength: 1 }),
+    volumeSnapshotClassName: optional(text('The VolumeSnapshotClass that the snapshot was taken with.')),
+    source: describedObject('Where the data comes from. Set exactly one field.', {
+      volumeHandle: optional(text("The driver's ID of the volume to take a snapshot of.")),
+      snapshotHandle: optional(text("The driver's ID of a snapshot that exists already.")),
+    }),
+    sourceVolumeMode: optional(text('The volumeMode of the volume: Filesystem or Block.')),
+  }),
+  status: optional(
+    describedObject('The state that the driver reports.', {
+      snapshotHandle: optional(
+        text("The driver's ID of the snapshot. For a local snapshot, the PersistentVolume that holds it."),
       ),
-    ),
-  },
-  description,
-);
+      creationTime: optional(int64('When the snapshot was taken, in nanoseconds since 1970.')),
+      restoreSize: optional(int64('The size of the snapshot, in bytes.')),
+      readyToUse: optional(choice('Whether claims can be filled from the snapshot.')),
+      error: optional(snapshotErrorShape),
+      volumeGroupSnapshotHandle: optional(
+        text("The driver's ID of the group snapshot. Gantry stores this field but does not use it."),
+      ),
+    }),
+  ),
+});
 
 export type VolumeSnapshotContent = Static<typeof contentShape>;
 
 export const volumeSnapshotContentKind = defineKind<VolumeSnapshotContent>({
   ...names.VolumeSnapshotContent,
   ...formerlyCustom,
-  description,
   schema: contentShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn(

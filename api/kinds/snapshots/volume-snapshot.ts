@@ -4,59 +4,53 @@ import type { Cause } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { choice, closedObject, objectShape, optional, quantities, quantity, text, time } from '../shapes.ts';
+import {
+  choice,
+  describedObject,
+  objectShape,
+  optional,
+  quantities,
+  quantity,
+  text,
+  time,
+} from '../shapes.ts';
 import { formerlyCustom, snapshotErrorShape, sourceCauses } from './snapshot-shapes.ts';
 
 const description =
   "A VolumeSnapshot is a point-in-time copy of a claim's volume, from which new claims can be filled.";
 
-const snapshotShape = objectShape(
-  names.VolumeSnapshot,
-  {
-    spec: closedObject(
-      {
-        source: closedObject(
-          {
-            persistentVolumeClaimName: optional(text('The claim in this namespace to take a snapshot of.')),
-            volumeSnapshotContentName: optional(
-              text('An existing VolumeSnapshotContent that names this snapshot in its volumeSnapshotRef.'),
-            ),
-          },
-          { description: 'Where the data comes from. Set exactly one field.' },
-        ),
-        volumeSnapshotClassName: optional(
-          text("The VolumeSnapshotClass. Defaults to the default class of the volume's driver."),
-        ),
-      },
-      { description: 'The snapshot to take.' },
-    ),
-    status: optional(
-      closedObject(
-        {
-          boundVolumeSnapshotContentName: optional(text('The VolumeSnapshotContent that holds the data.')),
-          creationTime: optional(time('When the snapshot was taken. Later writes are not in it.')),
-          readyToUse: optional(choice('Whether claims can be filled from the snapshot.')),
-          restoreSize: optional(
-            quantity('The smallest size that a claim filled from the snapshot may request.'),
-          ),
-          error: optional(snapshotErrorShape),
-          volumeGroupSnapshotName: optional(
-            text(
-              'The group snapshot that this snapshot is part of. Gantry stores this field but does not use it.',
-            ),
-          ),
-          quotaUsage: optional(
-            quantities(
-              "What a local snapshot counts against the namespace's ResourceQuotas, by quota resource name.",
-            ),
-          ),
-        },
-        { description: 'The state of the snapshot.' },
+const snapshotShape = objectShape(names.VolumeSnapshot, description, {
+  spec: describedObject('The snapshot to take.', {
+    source: describedObject('Where the data comes from. Set exactly one field.', {
+      persistentVolumeClaimName: optional(text('The claim in this namespace to take a snapshot of.')),
+      volumeSnapshotContentName: optional(
+        text('An existing VolumeSnapshotContent that names this snapshot in its volumeSnapshotRef.'),
       ),
+    }),
+    volumeSnapshotClassName: optional(
+      text("The VolumeSnapshotClass. Defaults to the default class of the volume's driver."),
     ),
-  },
-  description,
-);
+  }),
+  status: optional(
+    describedObject('The state of the snapshot.', {
+      boundVolumeSnapshotContentName: optional(text('The VolumeSnapshotContent that holds the data.')),
+      creationTime: optional(time('When the snapshot was taken. Later writes are not in it.')),
+      readyToUse: optional(choice('Whether claims can be filled from the snapshot.')),
+      restoreSize: optional(quantity('The smallest size that a claim filled from the snapshot may request.')),
+      error: optional(snapshotErrorShape),
+      volumeGroupSnapshotName: optional(
+        text(
+          'The group snapshot that this snapshot is part of. Gantry stores this field but does not use it.',
+        ),
+      ),
+      quotaUsage: optional(
+        quantities(
+          "What a local snapshot counts against the namespace's ResourceQuotas, by quota resource name.",
+        ),
+      ),
+    }),
+  ),
+});
 
 export type VolumeSnapshot = Static<typeof snapshotShape>;
 
@@ -66,9 +60,7 @@ const column = (name: string, about: string, cell: (snapshot: VolumeSnapshot) =>
 export const volumeSnapshotKind = defineKind<VolumeSnapshot>({
   ...names.VolumeSnapshot,
   ...formerlyCustom,
-  description,
   schema: snapshotShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     column(

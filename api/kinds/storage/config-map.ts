@@ -9,21 +9,19 @@ import { flag, objectShape, optional, stringMap } from '../shapes.ts';
 
 const configMapShape = objectShape(
   names.ConfigMap,
+  'A ConfigMap holds configuration data as key-value pairs.',
   {
     data: optional(stringMap('The configuration data, as text values.')),
     binaryData: optional(stringMap('Binary data, as base64-encoded values.')),
     immutable: optional(flag('If true, the data can no longer be changed.')),
   },
-  'A ConfigMap holds configuration data as key-value pairs.',
 );
 
 export type ConfigMap = Static<typeof configMapShape>;
 
 export const configMapKind = defineKind<ConfigMap>({
   ...names.ConfigMap,
-  description: 'A ConfigMap holds configuration data as key-value pairs.',
   schema: configMapShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     integerColumn(

@@ -15,6 +15,7 @@ import { names } from '../names.ts';
 import { roundUpToMilli } from '../resource-rules.ts';
 import {
   closedObject,
+  describedObject,
   list,
   objectShape,
   optional,
@@ -67,14 +68,11 @@ export const claimStatusShape = withDefault(
       ),
     ),
     modifyVolumeStatus: optional(
-      closedObject(
+      describedObject(
+        'The progress of a change of the VolumeAttributesClass. Gantry stores this field for external provisioners and does not use it.',
         {
           targetVolumeAttributesClassName: optional(text('The class that the volume is being changed to.')),
           status: withDefault(text('Pending, InProgress or Infeasible.'), ''),
-        },
-        {
-          description:
-            'The progress of a change of the VolumeAttributesClass. Gantry stores this field for external provisioners and does not use it.',
         },
       ),
     ),
@@ -87,14 +85,14 @@ export const claimStatusShape = withDefault(
 
 const claimShape = objectShape(
   names.PersistentVolumeClaim,
+  'A PersistentVolumeClaim requests a volume that tasks mount by name and that outlives them.',
   {
-    spec: closedObject(
-      { ...claimSpecShape.properties, volumeMode: unsetDiffersFromEmpty(volumeModeShape) },
-      { description: 'The storage that the claim requests.' },
-    ) as typeof claimSpecShape,
+    spec: describedObject('The storage that the claim requests.', {
+      ...claimSpecShape.properties,
+      volumeMode: unsetDiffersFromEmpty(volumeModeShape),
+    }) as typeof claimSpecShape,
     status: claimStatusShape,
   },
-  'A PersistentVolumeClaim requests a volume that tasks mount by name and that outlives them.',
 );
 
 export type PersistentVolumeClaim = Static<typeof claimShape>;
@@ -102,9 +100,7 @@ export type { AccessMode };
 
 export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
   ...names.PersistentVolumeClaim,
-  description: 'A PersistentVolumeClaim requests a volume that tasks mount by name and that outlives them.',
   schema: claimShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn(

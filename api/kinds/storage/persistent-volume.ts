@@ -68,6 +68,7 @@ const foreignSources = Object.fromEntries(
 
 const volumeShape = objectShape(
   names.PersistentVolume,
+  'A PersistentVolume is storage that outlives the tasks that mount it.',
   {
     spec: closedObject({
       accessModes: accessModesShape,
@@ -112,16 +113,13 @@ const volumeShape = objectShape(
       {},
     ),
   },
-  'A PersistentVolume is storage that outlives the tasks that mount it.',
 );
 
 export type PersistentVolume = Static<typeof volumeShape>;
 
 export const persistentVolumeKind = defineKind<PersistentVolume>({
   ...names.PersistentVolume,
-  description: 'A PersistentVolume is storage that outlives the tasks that mount it.',
   schema: volumeShape,
-  statusSubresource: true,
   selectableFields: { 'spec.nodeName': nodeOfVolume },
   columns: [
     nameColumn,

@@ -20,26 +20,20 @@ import {
   sizeCauses,
 } from './config-map.ts';
 
-const secretShape = objectShape(
-  names.Secret,
-  {
-    data: optional(stringMap('The secret data, as base64-encoded values.')),
-    stringData: optional(
-      stringMap('Secret data as plain text. Write-only: it is merged into data and never returned.'),
-    ),
-    type: withDefault(text('The type of the Secret, which indicates how its data is used.'), 'Opaque'),
-    immutable: optional(flag('If true, the data can no longer be changed.')),
-  },
-  'A Secret holds confidential data as key-value pairs.',
-);
+const secretShape = objectShape(names.Secret, 'A Secret holds confidential data as key-value pairs.', {
+  data: optional(stringMap('The secret data, as base64-encoded values.')),
+  stringData: optional(
+    stringMap('Secret data as plain text. Write-only: it is merged into data and never returned.'),
+  ),
+  type: withDefault(text('The type of the Secret, which indicates how its data is used.'), 'Opaque'),
+  immutable: optional(flag('If true, the data can no longer be changed.')),
+});
 
 export type Secret = Static<typeof secretShape>;
 
 export const secretKind = defineKind<Secret>({
   ...names.Secret,
-  description: 'A Secret holds confidential data as key-value pairs.',
   schema: secretShape,
-  statusSubresource: false,
   selectableFields: { type: ({ type }) => type },
   columns: [
     nameColumn,

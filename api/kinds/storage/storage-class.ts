@@ -26,6 +26,7 @@ import { sizeLimitParameter, sizeLimits } from './volume-size.ts';
 
 const storageClassShape = objectShape(
   names.StorageClass,
+  'A StorageClass defines how and when volumes are provisioned for claims.',
   {
     provisioner: text(
       `The volume provisioner. ${localProvisioner} creates a directory on the node of the first task that uses the claim. ${directoryProvisioner} creates a subdirectory in a directory that all nodes have mounted. kubernetes.io/no-provisioner binds only existing volumes. Other names need an external provisioner that runs in the cluster.`,
@@ -70,7 +71,6 @@ const storageClassShape = objectShape(
       flag('Whether users may raise the storage request of a bound claim of this class.'),
     ),
   },
-  'A StorageClass defines how and when volumes are provisioned for claims.',
 );
 
 export type StorageClass = Static<typeof storageClassShape>;
@@ -97,9 +97,7 @@ const classCauses = rules<StorageClass>({
 
 export const storageClassKind = defineKind<StorageClass>({
   ...names.StorageClass,
-  description: 'A StorageClass defines how and when volumes are provisioned for claims.',
   schema: storageClassShape,
-  statusSubresource: false,
   columns: [
     { ...nameColumn, cell: nameCell },
     textColumn('Provisioner', 'The provisioner that creates the volumes.', ({ provisioner }) => provisioner),

@@ -16,32 +16,26 @@ import { isBase64 } from './config-map.ts';
 
 const description = `Files that gantry run sent to the cluster, for volumes of the type upload. The API server deletes an Upload that no unfinished job or task has used for ${unusedUploadMs / 60_000} minutes.`;
 
-const uploadShape = objectShape(
-  names.Upload,
-  {
-    data: optional(
-      text('A tar.gz archive, or a part of one, in base64. Cannot be changed.', {
-        maxLength: (maxPartBytes / 3) * 4,
-      }),
+const uploadShape = objectShape(names.Upload, description, {
+  data: optional(
+    text('A tar.gz archive, or a part of one, in base64. Cannot be changed.', {
+      maxLength: (maxPartBytes / 3) * 4,
+    }),
+  ),
+  parts: optional(
+    list(
+      text('The name of an Upload in the same namespace.'),
+      'For a larger archive, the Uploads whose data forms the archive, in order. Cannot be changed.',
+      { maxItems: maxParts },
     ),
-    parts: optional(
-      list(
-        text('The name of an Upload in the same namespace.'),
-        'For a larger archive, the Uploads whose data forms the archive, in order. Cannot be changed.',
-        { maxItems: maxParts },
-      ),
-    ),
-  },
-  description,
-);
+  ),
+});
 
 export type Upload = Static<typeof uploadShape>;
 
 export const uploadKind = defineKind<Upload>({
   ...names.Upload,
-  description,
   schema: uploadShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     integerColumn('Bytes', 'The size of the data in this object.', ({ data = '' }) =>

@@ -13,9 +13,9 @@ import { forbidden } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
-  closedObject,
   conditionsShape,
   count,
+  describedObject,
   list,
   objectShape,
   oneOf,
@@ -30,21 +30,19 @@ const description =
 
 const bytes = (meaning: string) => optional(count(meaning, { maximum: Number.MAX_SAFE_INTEGER }));
 
-const specShape = closedObject(
-  {
-    claimName: text(
-      'The PersistentVolumeClaim to move. The other local volumes of the tasks that use it move with it.',
+const specShape = describedObject('The claim to move, and where to. It cannot be changed.', {
+  claimName: text(
+    'The PersistentVolumeClaim to move. The other local volumes of the tasks that use it move with it.',
+  ),
+  nodeName: optional(
+    text(
+      "The target node. If unset, the scheduler chooses another node. The volume's own node replaces the volume with a new one there, which enforces its size if the node can.",
     ),
-    nodeName: optional(
-      text(
-        "The target node. If unset, the scheduler chooses another node. The volume's own node replaces the volume with a new one there, which enforces its size if the node can.",
-      ),
-    ),
-  },
-  { description: 'The claim to move, and where to. It cannot be changed.' },
-);
+  ),
+});
 
-const statusShape = closedObject(
+const statusShape = describedObject(
+  'The progress of the move. Its conditions are TasksFit, and Complete or Failed.',
   {
     phase: withDefault(
       oneOf(
@@ -67,22 +65,18 @@ const statusShape = closedObject(
     ),
     conditions: optional(conditionsShape),
   },
-  { description: 'The progress of the move. Its conditions are TasksFit, and Complete or Failed.' },
 );
 
-const moveShape = objectShape(
-  names.VolumeMove,
-  { spec: specShape, status: withDefault(statusShape, {}) },
-  description,
-);
+const moveShape = objectShape(names.VolumeMove, description, {
+  spec: specShape,
+  status: withDefault(statusShape, {}),
+});
 
 export type VolumeMove = Static<typeof moveShape>;
 
 export const volumeMoveKind = defineKind<VolumeMove>({
   ...names.VolumeMove,
-  description,
   schema: moveShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn('Claim', 'The claim to move.', ({ spec }) => spec.claimName),

@@ -29,9 +29,7 @@ export function messageKind<T extends KubeObject>(
   const schema = kindShape(names, description);
   return defineKind<T>({
     ...names,
-    description,
     schema,
-    statusSubresource: 'status' in (schema as { properties: object }).properties,
     columns: [
       nameColumn,
       ...columns.map(([name, about, cell]) =>

@@ -7,7 +7,7 @@ import { requiredValue } from '../causes.ts';
 import { exactText } from '../kubernetes-shapes.ts';
 import {
   atomic,
-  closedObject,
+  describedObject,
   labelSelectorShape,
   list,
   oneOf,
@@ -43,54 +43,45 @@ const sourceFields = {
   name: withDefault(text('The name of the object.'), ''),
 };
 
-export const claimSpecShape = closedObject(
-  {
-    accessModes: accessModesShape,
-    resources: closedObject(
+export const claimSpecShape = describedObject('The storage that the claim requests.', {
+  accessModes: accessModesShape,
+  resources: describedObject('The volume size that the claim requests.', {
+    requests: quantities(
+      'The minimum size of the volume, under the key storage. Raise it on a bound claim to expand the volume.',
+    ),
+    limits: optional(quantities('The maximum size of the volume. Stored but not used by Gantry.')),
+  }),
+  selector: optional(labelSelectorShape),
+  storageClassName: optional(
+    unsetDiffersFromEmpty(
+      text('The StorageClass of the volume. Defaults to the class that is marked as the default.'),
+    ),
+  ),
+  volumeMode: volumeModeShape,
+  volumeName: optional(text('The PersistentVolume that the claim is bound to.')),
+  dataSource: optional(
+    atomic(
+      describedObject(
+        'The object in this namespace whose data fills the new volume: a PersistentVolumeClaim, a VolumeSnapshot or a VolumeBackup. The claim is Pending until the copy is complete.',
+        sourceFields,
+      ),
+    ),
+  ),
+  dataSourceRef: optional(
+    describedObject(
+      'A reference to an object to populate the volume from, as a more general form of dataSource.',
       {
-        requests: quantities(
-          'The minimum size of the volume, under the key storage. Raise it on a bound claim to expand the volume.',
-        ),
-        limits: optional(quantities('The maximum size of the volume. Stored but not used by Gantry.')),
+        ...sourceFields,
+        namespace: optional(text("The namespace of the object, which must be the claim's own.")),
       },
-      { description: 'The volume size that the claim requests.' },
     ),
-    selector: optional(labelSelectorShape),
-    storageClassName: optional(
-      unsetDiffersFromEmpty(
-        text('The StorageClass of the volume. Defaults to the class that is marked as the default.'),
-      ),
+  ),
+  volumeAttributesClassName: optional(
+    exactText(
+      'The VolumeAttributesClass requested for the volume. Gantry stores this field for external provisioners and does not use it.',
     ),
-    volumeMode: volumeModeShape,
-    volumeName: optional(text('The PersistentVolume that the claim is bound to.')),
-    dataSource: optional(
-      atomic(
-        closedObject(sourceFields, {
-          description:
-            'The object in this namespace whose data fills the new volume: a PersistentVolumeClaim, a VolumeSnapshot or a VolumeBackup. The claim is Pending until the copy is complete.',
-        }),
-      ),
-    ),
-    dataSourceRef: optional(
-      closedObject(
-        {
-          ...sourceFields,
-          namespace: optional(text("The namespace of the object, which must be the claim's own.")),
-        },
-        {
-          description:
-            'A reference to an object to populate the volume from, as a more general form of dataSource.',
-        },
-      ),
-    ),
-    volumeAttributesClassName: optional(
-      exactText(
-        'The VolumeAttributesClass requested for the volume. Gantry stores this field for external provisioners and does not use it.',
-      ),
-    ),
-  },
-  { description: 'The storage that the claim requests.' },
-);
+  ),
+});
 
 /** Validates a claim's spec. `path` is the spec's field path in its object. */
 export function claimSpecCauses(spec: Static<typeof claimSpecShape>, path: string): Cause[] {

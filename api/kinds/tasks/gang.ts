@@ -5,12 +5,13 @@
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
-import { closedObject, count, optional, text } from '../shapes.ts';
+import { count, describedObject, optional, text } from '../shapes.ts';
 
 /** A gang is bound in a single store transaction, which can hold at most this many tasks. */
 export const maxMinMember = 500;
 
-export const gangShape = closedObject(
+export const gangShape = describedObject(
+  'Gang scheduling: all-or-nothing placement for tasks that can only make progress together.',
   {
     minMember: count(
       'The minimum number of tasks that must be scheduled together. If fewer fit, none are scheduled. Further tasks are scheduled as capacity allows.',
@@ -24,9 +25,6 @@ export const gangShape = closedObject(
         "The key of a node label, such as the zone label. The gang's tasks that are scheduled at the same time are placed on nodes with the same value of this label. If unset, the scheduler tries to place them in one rack, then in one zone, then anywhere in the cluster.",
       ),
     ),
-  },
-  {
-    description: 'Gang scheduling: all-or-nothing placement for tasks that can only make progress together.',
   },
 );
 

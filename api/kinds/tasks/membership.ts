@@ -3,7 +3,7 @@
  * agent derives the member's environment from it.
  */
 import { leaderPortName } from '../names.ts';
-import { closedObject, count, oneOf, optional } from '../shapes.ts';
+import { count, describedObject, oneOf, optional } from '../shapes.ts';
 import { maxMinMember } from './gang.ts';
 import type { ContainerPort } from './task-container.ts';
 
@@ -12,17 +12,14 @@ export const launcherShape = oneOf(
   "The launcher that starts the job's processes. With OpenMPI, only the leader runs the command of the first container, which calls mpirun. The other members wait for mpirun to start processes in them. If unset, every member runs its own command.",
 );
 
-export const membershipShape = closedObject(
+export const membershipShape = describedObject(
+  'Set if the task is a member of a distributed job. The node agent starts its containers only when it knows the addresses of all members.',
   {
     members: count('The number of members of the job.', { minimum: 1, maximum: maxMinMember }),
     processesPerMember: count('The number of processes that torchrun or mpirun starts in each member.', {
       minimum: 1,
     }),
     launcher: optional(launcherShape),
-  },
-  {
-    description:
-      'Set if the task is a member of a distributed job. The node agent starts its containers only when it knows the addresses of all members.',
   },
 );
 

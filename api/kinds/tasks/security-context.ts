@@ -4,10 +4,21 @@
  */
 import Type, { type Static } from 'typebox';
 import type { Message, Messages, Rule } from '../field-rules.ts';
-import { choice, closedObject, count, flag, list, oneOf, optional, text } from '../shapes.ts';
+import {
+  choice,
+  closedObject,
+  count,
+  describedObject,
+  flag,
+  list,
+  oneOf,
+  optional,
+  text,
+} from '../shapes.ts';
 import { allCapabilities, capabilityName, capabilityNames } from './capabilities-and-signals.ts';
 
-const seccompShape = closedObject(
+const seccompShape = describedObject(
+  'The seccomp profile, which restricts the system calls that a container may make.',
   {
     type: oneOf(
       ['RuntimeDefault', 'Unconfined', 'Localhost'],
@@ -19,7 +30,6 @@ const seccompShape = closedObject(
       ),
     ),
   },
-  { description: 'The seccomp profile, which restricts the system calls that a container may make.' },
 );
 
 const sysctlsShape = list(
@@ -41,7 +51,8 @@ const userFields = {
   seccompProfile: optional(seccompShape),
 };
 
-export const taskSecurityShape = closedObject(
+export const taskSecurityShape = describedObject(
+  "The security settings for all containers of the task. A container's own securityContext takes precedence.",
   {
     ...userFields,
     fsGroup: optional(
@@ -69,16 +80,13 @@ export const taskSecurityShape = closedObject(
     ),
     sysctls: optional(sysctlsShape),
   },
-  {
-    description:
-      "The security settings for all containers of the task. A container's own securityContext takes precedence.",
-  },
 );
 
 const capabilityList = (description: string) =>
   Type.Array(Type.String({ maxLength: 40 }), { maxItems: 64, description });
 
-export const containerSecurityShape = closedObject(
+export const containerSecurityShape = describedObject(
+  'The user, privileges and other security settings of the container.',
   {
     ...userFields,
     readOnlyRootFilesystem: optional(flag("If true, the container's root filesystem is mounted read-only.")),
@@ -93,19 +101,14 @@ export const containerSecurityShape = closedObject(
       ),
     ),
     capabilities: optional(
-      closedObject(
-        {
-          add: optional(
-            capabilityList('The Linux capabilities to add to the default set, such as NET_ADMIN.'),
+      describedObject('The Linux capabilities to add to or remove from the default set.', {
+        add: optional(capabilityList('The Linux capabilities to add to the default set, such as NET_ADMIN.')),
+        drop: optional(
+          capabilityList(
+            'The Linux capabilities to remove from the default set. ALL removes every capability.',
           ),
-          drop: optional(
-            capabilityList(
-              'The Linux capabilities to remove from the default set. ALL removes every capability.',
-            ),
-          ),
-        },
-        { description: 'The Linux capabilities to add to or remove from the default set.' },
-      ),
+        ),
+      }),
     ),
     procMount: optional(
       oneOf(
@@ -114,7 +117,6 @@ export const containerSecurityShape = closedObject(
       ),
     ),
   },
-  { description: 'The user, privileges and other security settings of the container.' },
 );
 
 export type TaskSecurity = Static<typeof taskSecurityShape>;

@@ -7,9 +7,10 @@ import Type, { type Static } from 'typebox';
 import type { Rule } from '../field-rules.ts';
 import { labelKeyClashes, validateSelector } from '../selector-rules.ts';
 import {
-  atomicObject,
+  atomic,
   closedObject,
   count,
+  describedObject,
   labelSelectorShape,
   list,
   oneOf,
@@ -19,41 +20,38 @@ import {
 } from '../shapes.ts';
 import { dnsLabel, qualifiedName } from '../value-rules.ts';
 
-const nodeSelectorTermShape = closedObject(
-  {
-    matchExpressions: optional(
-      list(
-        closedObject({
-          key: text('The node label that the requirement applies to.'),
-          operator: oneOf(
-            ['In', 'NotIn', 'Exists', 'DoesNotExist', 'Gt', 'Lt'],
-            "How the label's value is compared with values. Gt and Lt compare integers.",
-          ),
-          values: optional(
-            Type.Array(Type.String(), {
-              description: 'The values to compare the label with. Not used by Exists and DoesNotExist.',
-            }),
-          ),
-        }),
-        'Requirements on the labels of the node. All of them must match.',
-      ),
+const nodeSelectorTermShape = describedObject('A set of requirements. A node must satisfy all of them.', {
+  matchExpressions: optional(
+    list(
+      closedObject({
+        key: text('The node label that the requirement applies to.'),
+        operator: oneOf(
+          ['In', 'NotIn', 'Exists', 'DoesNotExist', 'Gt', 'Lt'],
+          "How the label's value is compared with values. Gt and Lt compare integers.",
+        ),
+        values: optional(
+          Type.Array(Type.String(), {
+            description: 'The values to compare the label with. Not used by Exists and DoesNotExist.',
+          }),
+        ),
+      }),
+      'Requirements on the labels of the node. All of them must match.',
     ),
-    matchFields: optional(
-      list(
-        closedObject({
-          key: oneOf(['metadata.name'], 'The node field that the requirement applies to.'),
-          operator: oneOf(
-            ['In', 'NotIn'],
-            'Whether the value of the node field must be one of `values` (In) or none of them (NotIn).',
-          ),
-          values: Type.Array(Type.String(), { description: 'The values to compare the field with.' }),
-        }),
-        'Requirements on the fields of the node. All of them must match.',
-      ),
+  ),
+  matchFields: optional(
+    list(
+      closedObject({
+        key: oneOf(['metadata.name'], 'The node field that the requirement applies to.'),
+        operator: oneOf(
+          ['In', 'NotIn'],
+          'Whether the value of the node field must be one of `values` (In) or none of them (NotIn).',
+        ),
+        values: Type.Array(Type.String(), { description: 'The values to compare the field with.' }),
+      }),
+      'Requirements on the fields of the node. All of them must match.',
     ),
-  },
-  { description: 'A set of requirements. A node must satisfy all of them.' },
-);
+  ),
+});
 
 export const nodeSelectorTermsShape = list(
   nodeSelectorTermShape,
@@ -61,15 +59,15 @@ export const nodeSelectorTermsShape = list(
   { minItems: 1 },
 );
 
-const nodeAffinityShape = closedObject(
+const nodeAffinityShape = describedObject(
+  'Constraints and preferences for the nodes that the task runs on.',
   {
     requiredDuringSchedulingIgnoredDuringExecution: optional(
-      atomicObject(
-        { nodeSelectorTerms: nodeSelectorTermsShape },
-        {
-          description:
-            'Required node affinity. The task is scheduled only on a node that matches these requirements.',
-        },
+      atomic(
+        describedObject(
+          'Required node affinity. The task is scheduled only on a node that matches these requirements.',
+          { nodeSelectorTerms: nodeSelectorTermsShape },
+        ),
       ),
     ),
     preferredDuringSchedulingIgnoredDuringExecution: optional(
@@ -82,10 +80,10 @@ const nodeAffinityShape = closedObject(
       ),
     ),
   },
-  { description: 'Constraints and preferences for the nodes that the task runs on.' },
 );
 
-const affinityTermShape = closedObject(
+const affinityTermShape = describedObject(
+  'Selects a set of tasks, and the topology domain that this task should share with them (affinity) or avoid (anti-affinity).',
   {
     labelSelector: optional(labelSelectorShape),
     topologyKey: text(
@@ -115,13 +113,10 @@ const affinityTermShape = closedObject(
       ),
     ),
   },
-  {
-    description:
-      'Selects a set of tasks, and the topology domain that this task should share with them (affinity) or avoid (anti-affinity).',
-  },
 );
 
-const taskAffinityShape = closedObject(
+const taskAffinityShape = describedObject(
+  'The tasks that this task runs near (podAffinity) or away from (podAntiAffinity).',
   {
     requiredDuringSchedulingIgnoredDuringExecution: optional(
       list(
@@ -144,18 +139,14 @@ const taskAffinityShape = closedObject(
       ),
     ),
   },
-  { description: 'The tasks that this task runs near (podAffinity) or away from (podAntiAffinity).' },
 );
 
-export const affinityShape = closedObject(
+export const affinityShape = describedObject(
+  'Scheduling constraints and preferences: which nodes the task runs on, and which other tasks it runs near or away from.',
   {
     nodeAffinity: optional(nodeAffinityShape),
     podAffinity: optional(taskAffinityShape),
     podAntiAffinity: optional(taskAffinityShape),
-  },
-  {
-    description:
-      'Scheduling constraints and preferences: which nodes the task runs on, and which other tasks it runs near or away from.',
   },
 );
 

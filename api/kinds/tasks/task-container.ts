@@ -10,6 +10,7 @@ import { rules } from '../field-rules.ts';
 import {
   closedObject,
   count,
+  describedObject,
   flag,
   list,
   oneOf,
@@ -26,48 +27,42 @@ import { type EnvVariable, envFromShape, envShape } from './task-environment.ts'
 import { lifecycleField, probeFields, probeKinds, supervisionRules } from './task-probes.ts';
 import { volumeMountShape } from './task-volume-mounts.ts';
 
-const portShape = closedObject(
-  {
-    name: optional(
-      text(
-        'The name of the port. Must be a DNS label. The port number is passed to the container in the environment variable PORT_<NAME>, such as PORT_ADMIN_HTTP for the name admin-http.',
-      ),
+const portShape = describedObject('A port that the container listens on.', {
+  name: optional(
+    text(
+      'The name of the port. Must be a DNS label. The port number is passed to the container in the environment variable PORT_<NAME>, such as PORT_ADMIN_HTTP for the name admin-http.',
     ),
-    containerPort: count(
-      'The port that the container listens on. With host networking, the same port is also allocated on the node.',
-      { minimum: 1, maximum: 65535 },
+  ),
+  containerPort: count(
+    'The port that the container listens on. With host networking, the same port is also allocated on the node.',
+    { minimum: 1, maximum: 65535 },
+  ),
+  hostPort: optional(
+    count(
+      'The port to allocate on the node. Set it to 0 to allocate any free port. If unset, a task with host networking gets containerPort, and a task with hostNetwork: false gets no host port. The port that the container must listen on is passed in the environment variable PORT_<NAME> for a named port, and in PORT for the first port.',
+      { maximum: 65535 },
     ),
-    hostPort: optional(
-      count(
-        'The port to allocate on the node. Set it to 0 to allocate any free port. If unset, a task with host networking gets containerPort, and a task with hostNetwork: false gets no host port. The port that the container must listen on is passed in the environment variable PORT_<NAME> for a named port, and in PORT for the first port.',
-        { maximum: 65535 },
-      ),
+  ),
+  hostIP: optional(
+    text(
+      'The node address to bind the host port to. If it is unset, "0.0.0.0" or "::", the port is bound on all addresses.',
     ),
-    hostIP: optional(
-      text(
-        'The node address to bind the host port to. If it is unset, "0.0.0.0" or "::", the port is bound on all addresses.',
-      ),
-    ),
-    protocol: protocolField,
-  },
-  { description: 'A port that the container listens on.' },
-);
+  ),
+  protocol: protocolField,
+});
 
-export const resourcesShape = closedObject(
-  {
-    requests: optional(
-      quantities(
-        'The resources that the scheduler allocates for the container: cpu, memory, ephemeral-storage, or an extended resource such as example.com/gpu. Defaults to the limits.',
-      ),
+export const resourcesShape = describedObject('The resource requests and limits of the container.', {
+  requests: optional(
+    quantities(
+      'The resources that the scheduler allocates for the container: cpu, memory, ephemeral-storage, or an extended resource such as example.com/gpu. Defaults to the limits.',
     ),
-    limits: optional(
-      quantities(
-        'The maximum resources that the container may use. At the cpu limit, the container is throttled. Above the memory limit, it is OOMKilled. At the pids limit, it cannot create more processes.',
-      ),
+  ),
+  limits: optional(
+    quantities(
+      'The maximum resources that the container may use. At the cpu limit, the container is throttled. Above the memory limit, it is OOMKilled. At the pids limit, it cannot create more processes.',
     ),
-  },
-  { description: 'The resource requests and limits of the container.' },
-);
+  ),
+});
 
 const containerFields = {
   name: text('The name of the container. Must be a DNS label and unique within the task.'),

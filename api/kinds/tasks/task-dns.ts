@@ -7,14 +7,15 @@ import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import { type Rule, rules } from '../field-rules.ts';
-import { choice, closedObject, flag, list, oneOf, optional, text } from '../shapes.ts';
+import { choice, closedObject, describedObject, flag, list, oneOf, optional, text } from '../shapes.ts';
 import { dnsLabel, dnsSubdomain, unlessEmpty } from '../value-rules.ts';
 
 const maxOverrideLength = 64;
 const maxSearches = 32;
 const maxSearchLength = 2048;
 
-const dnsConfigShape = closedObject(
+const dnsConfigShape = describedObject(
+  'Additional DNS settings, merged into the resolv.conf that dnsPolicy generates.',
   {
     nameservers: optional(
       list(text('An IP address.'), 'The IP addresses of DNS servers, appended to those from dnsPolicy.', {
@@ -34,16 +35,12 @@ const dnsConfigShape = closedObject(
       ),
     ),
   },
-  { description: 'Additional DNS settings, merged into the resolv.conf that dnsPolicy generates.' },
 );
 
-const hostAliasShape = closedObject(
-  {
-    ip: text('An IP address.'),
-    hostnames: optional(list(text('A hostname.'), 'The hostnames that resolve to the IP address.')),
-  },
-  { description: "An entry in the task's /etc/hosts file." },
-);
+const hostAliasShape = describedObject("An entry in the task's /etc/hosts file.", {
+  ip: text('An IP address.'),
+  hostnames: optional(list(text('A hostname.'), 'The hostnames that resolve to the IP address.')),
+});
 
 /** The hostname and DNS fields of a task's spec. */
 export const taskNameFields = {

@@ -5,37 +5,35 @@
 import Type, { type Static } from 'typebox';
 import { qualifiedNameError } from '../../meta/names.ts';
 import { type Message, type Messages, type Rule, rules } from '../field-rules.ts';
-import { atomicObject, closedObject, list, optional, quantity, text } from '../shapes.ts';
+import { atomic, closedObject, describedObject, list, optional, quantity, text } from '../shapes.ts';
 import { positive } from '../value-rules.ts';
 
-export const fieldRefShape = atomicObject(
-  {
+export const fieldRefShape = atomic(
+  describedObject('Selects a field of the task.', {
     apiVersion: optional(text('Accepted for compatibility with Kubernetes, and ignored.')),
     fieldPath: text(
       "The field to expose: metadata.name, metadata.namespace, metadata.uid, metadata.labels['…'], metadata.annotations['…'], spec.nodeName, spec.serviceAccountName, status.hostIP, status.hostIPs, status.podIP or status.podIPs. Volumes also support all of metadata.labels or metadata.annotations.",
     ),
-  },
-  { description: 'Selects a field of the task.' },
+  }),
 );
 
-export const resourceFieldRefShape = atomicObject(
-  {
-    containerName: optional(
-      text(
-        'The container whose resources to expose. Required in a volume. For an environment variable, defaults to the container that defines the variable.',
+export const resourceFieldRefShape = atomic(
+  describedObject(
+    'Selects a resource request or limit of a container. If the container does not set the selected limit, the value is the amount of that resource on the node.',
+    {
+      containerName: optional(
+        text(
+          'The container whose resources to expose. Required in a volume. For an environment variable, defaults to the container that defines the variable.',
+        ),
       ),
-    ),
-    resource: text(
-      'The resource to expose: requests.cpu, limits.cpu, requests.memory, limits.memory, requests.ephemeral-storage or limits.ephemeral-storage.',
-    ),
-    divisor: optional(
-      quantity('The unit of the exposed value. The amount is divided by it and rounded up. Defaults to 1.'),
-    ),
-  },
-  {
-    description:
-      'Selects a resource request or limit of a container. If the container does not set the selected limit, the value is the amount of that resource on the node.',
-  },
+      resource: text(
+        'The resource to expose: requests.cpu, limits.cpu, requests.memory, limits.memory, requests.ephemeral-storage or limits.ephemeral-storage.',
+      ),
+      divisor: optional(
+        quantity('The unit of the exposed value. The amount is divided by it and rounded up. Defaults to 1.'),
+      ),
+    },
+  ),
 );
 
 export const downwardItemsShape = list(

@@ -3,28 +3,24 @@
 import type { Static } from 'typebox';
 import { configKeyError, environmentNameError } from '../../meta/names.ts';
 import { type Message, type Messages, type Rule, rules } from '../field-rules.ts';
-import { atomicObject, closedObject, flag, optional, text, withDefault } from '../shapes.ts';
+import { atomic, closedObject, describedObject, flag, optional, text, withDefault } from '../shapes.ts';
 import { dnsSubdomain, unlessEmpty } from '../value-rules.ts';
 import { fieldRefShape, resourceFieldRefShape, variableReferenceRules } from './task-downward.ts';
 
 const keyRefShape = (description: string) =>
-  atomicObject(
-    {
+  atomic(
+    describedObject(description, {
       name: text('The name of the ConfigMap or Secret.'),
       key: text('The key of the ConfigMap or Secret whose value is used.'),
       optional: optional(flag('If true, the task starts even if the object or the key does not exist.')),
-    },
-    { description },
+    }),
   );
 
 const objectRefShape = (description: string) =>
-  closedObject(
-    {
-      name: text('The name of the ConfigMap or Secret.'),
-      optional: optional(flag('If true, the task starts even if the ConfigMap or Secret does not exist.')),
-    },
-    { description },
-  );
+  describedObject(description, {
+    name: text('The name of the ConfigMap or Secret.'),
+    optional: optional(flag('If true, the task starts even if the ConfigMap or Secret does not exist.')),
+  });
 
 export const envFromShape = closedObject({
   prefix: optional(text('A prefix to add to the name of each environment variable.')),
@@ -36,15 +32,12 @@ export const envShape = closedObject({
   name: text('The name of the environment variable.'),
   value: withDefault(text('The value of the environment variable.'), ''),
   valueFrom: optional(
-    closedObject(
-      {
-        fieldRef: optional(fieldRefShape),
-        configMapKeyRef: optional(keyRefShape('Selects a key of a ConfigMap.')),
-        secretKeyRef: optional(keyRefShape('Selects a key of a Secret.')),
-        resourceFieldRef: optional(resourceFieldRefShape),
-      },
-      { description: 'The source of the value. Cannot be used if value is not empty.' },
-    ),
+    describedObject('The source of the value. Cannot be used if value is not empty.', {
+      fieldRef: optional(fieldRefShape),
+      configMapKeyRef: optional(keyRefShape('Selects a key of a ConfigMap.')),
+      secretKeyRef: optional(keyRefShape('Selects a key of a Secret.')),
+      resourceFieldRef: optional(resourceFieldRefShape),
+    }),
   ),
 });
 

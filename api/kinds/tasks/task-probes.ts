@@ -9,7 +9,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { forbidden, requiredValue } from '../causes.ts';
 import type { Rule } from '../field-rules.ts';
-import { closedObject, count, list, oneOf, optional, text, withDefault } from '../shapes.ts';
+import { closedObject, count, describedObject, list, oneOf, optional, text, withDefault } from '../shapes.ts';
 import { matching } from '../value-rules.ts';
 import { stopSignal } from './capabilities-and-signals.ts';
 
@@ -36,98 +36,81 @@ const headerShape = closedObject({
 /** The actions that are available to both probes and lifecycle hooks. */
 const handlerFields = {
   exec: optional(
-    closedObject(
-      {
-        command: Type.Array(Type.String(), {
-          minItems: 1,
-          maxItems: 1000,
-          description:
-            'The command to run in the container. It is not run in a shell. Exit code 0 means success.',
-        }),
-      },
-      { description: 'Runs a command in the container.' },
-    ),
+    describedObject('Runs a command in the container.', {
+      command: Type.Array(Type.String(), {
+        minItems: 1,
+        maxItems: 1000,
+        description:
+          'The command to run in the container. It is not run in a shell. Exit code 0 means success.',
+      }),
+    }),
   ),
   httpGet: optional(
-    closedObject(
-      {
-        path: withDefault(text('The path to request.', { maxLength: 4096 }), '/'),
-        port: portReference,
-        ...hostField,
-        scheme: withDefault(
-          oneOf(
-            ['HTTP', 'HTTPS'],
-            'The scheme to connect with. With HTTPS, the certificate is not verified.',
-          ),
-          'HTTP',
-        ),
-        httpHeaders: optional(
-          list(headerShape, 'Custom headers to send with the request.', { maxItems: 100 }),
-        ),
-      },
-      { description: 'Sends an HTTP GET request to the task. A status code from 200 to 399 means success.' },
-    ),
+    describedObject('Sends an HTTP GET request to the task. A status code from 200 to 399 means success.', {
+      path: withDefault(text('The path to request.', { maxLength: 4096 }), '/'),
+      port: portReference,
+      ...hostField,
+      scheme: withDefault(
+        oneOf(['HTTP', 'HTTPS'], 'The scheme to connect with. With HTTPS, the certificate is not verified.'),
+        'HTTP',
+      ),
+      httpHeaders: optional(list(headerShape, 'Custom headers to send with the request.', { maxItems: 100 })),
+    }),
   ),
   tcpSocket: optional(
-    closedObject(
-      { port: portReference, ...hostField },
-      { description: 'Opens a TCP connection to the task. An established connection means success.' },
-    ),
+    describedObject('Opens a TCP connection to the task. An established connection means success.', {
+      port: portReference,
+      ...hostField,
+    }),
   ),
 };
 
 const grpcField = {
   grpc: optional(
-    closedObject(
-      {
-        port: count('The port of the gRPC server.', { minimum: 1, maximum: 65535 }),
-        service: optional(
-          text(
-            'The name of the gRPC service to check. If empty, the overall health of the server is checked.',
-            { maxLength: 1024 },
-          ),
+    describedObject('Calls grpc.health.v1.Health/Check on the task. The status SERVING means success.', {
+      port: count('The port of the gRPC server.', { minimum: 1, maximum: 65535 }),
+      service: optional(
+        text(
+          'The name of the gRPC service to check. If empty, the overall health of the server is checked.',
+          { maxLength: 1024 },
         ),
-      },
-      { description: 'Calls grpc.health.v1.Health/Check on the task. The status SERVING means success.' },
-    ),
+      ),
+    }),
   ),
 };
 
 const probeShape = (description: string) =>
-  closedObject(
-    {
-      ...handlerFields,
-      ...grpcField,
-      initialDelaySeconds: withDefault(
-        count('The number of seconds between the start of the container and the first probe.'),
-        0,
+  describedObject(description, {
+    ...handlerFields,
+    ...grpcField,
+    initialDelaySeconds: withDefault(
+      count('The number of seconds between the start of the container and the first probe.'),
+      0,
+    ),
+    periodSeconds: withDefault(count('The number of seconds between probes.', { minimum: 1 }), 10),
+    timeoutSeconds: withDefault(
+      count('The number of seconds after which a probe times out and counts as failed.', { minimum: 1 }),
+      1,
+    ),
+    successThreshold: withDefault(
+      count('The number of consecutive successes after which the probe is considered to have passed.', {
+        minimum: 1,
+      }),
+      1,
+    ),
+    failureThreshold: withDefault(
+      count('The number of consecutive failures after which the probe is considered to have failed.', {
+        minimum: 1,
+      }),
+      3,
+    ),
+    terminationGracePeriodSeconds: optional(
+      count(
+        "The number of seconds between the stop signal and SIGKILL when this probe fails. Defaults to the task's terminationGracePeriodSeconds.",
+        { minimum: 1 },
       ),
-      periodSeconds: withDefault(count('The number of seconds between probes.', { minimum: 1 }), 10),
-      timeoutSeconds: withDefault(
-        count('The number of seconds after which a probe times out and counts as failed.', { minimum: 1 }),
-        1,
-      ),
-      successThreshold: withDefault(
-        count('The number of consecutive successes after which the probe is considered to have passed.', {
-          minimum: 1,
-        }),
-        1,
-      ),
-      failureThreshold: withDefault(
-        count('The number of consecutive failures after which the probe is considered to have failed.', {
-          minimum: 1,
-        }),
-        3,
-      ),
-      terminationGracePeriodSeconds: optional(
-        count(
-          "The number of seconds between the stop signal and SIGKILL when this probe fails. Defaults to the task's terminationGracePeriodSeconds.",
-          { minimum: 1 },
-        ),
-      ),
-    },
-    { description },
-  );
+    ),
+  });
 
 /** The probe fields of a container. */
 export const probeFields = {
@@ -147,40 +130,33 @@ export const probeFields = {
 };
 
 const hookShape = (description: string) =>
-  closedObject(
-    {
-      ...handlerFields,
-      sleep: optional(
-        closedObject(
-          { seconds: withDefault(count('The number of seconds to sleep.'), 0) },
-          { description: 'Makes the hook wait for a fixed duration.' },
-        ),
-      ),
-    },
-    { description },
-  );
+  describedObject(description, {
+    ...handlerFields,
+    sleep: optional(
+      describedObject('Makes the hook wait for a fixed duration.', {
+        seconds: withDefault(count('The number of seconds to sleep.'), 0),
+      }),
+    ),
+  });
 
 export const lifecycleField = optional(
-  closedObject(
-    {
-      postStart: optional(
-        hookShape(
-          'A hook that runs immediately after the container starts. It may run again if the node agent restarts before the hook completes. The container is not ready until the hook completes, and is terminated if the hook fails.',
-        ),
+  describedObject('Hooks that run after the container starts and before it is stopped.', {
+    postStart: optional(
+      hookShape(
+        'A hook that runs immediately after the container starts. It may run again if the node agent restarts before the hook completes. The container is not ready until the hook completes, and is terminated if the hook fails.',
       ),
-      preStop: optional(
-        hookShape(
-          'A hook that runs before the stop signal is sent, and counts against the termination grace period. It does not run if the container exits on its own.',
-        ),
+    ),
+    preStop: optional(
+      hookShape(
+        'A hook that runs before the stop signal is sent, and counts against the termination grace period. It does not run if the container exits on its own.',
       ),
-      stopSignal: optional(
-        text(
-          "The signal that is sent to stop the container, such as SIGQUIT. Defaults to the image's stop signal, or SIGTERM.",
-        ),
+    ),
+    stopSignal: optional(
+      text(
+        "The signal that is sent to stop the container, such as SIGQUIT. Defaults to the image's stop signal, or SIGTERM.",
       ),
-    },
-    { description: 'Hooks that run after the container starts and before it is stopped.' },
-  ),
+    ),
+  }),
 );
 
 export type Hook = Static<ReturnType<typeof hookShape>>;

@@ -7,6 +7,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  describedObject,
   flag,
   list,
   objectShape,
@@ -37,7 +38,8 @@ const claimVolumeShape = closedObject({
 });
 export type ClaimVolume = Static<typeof claimVolumeShape>;
 
-const executorShape = closedObject(
+const executorShape = describedObject(
+  "The Mesos executor that runs this task. If set, the node agent does not start the task's own containers.",
   {
     task: text(
       'The name of another task that is the Mesos executor for this task. An executor is a program from a Mesos framework that runs tasks for that framework. Both tasks must be on the same node and in the same namespace.',
@@ -45,36 +47,27 @@ const executorShape = closedObject(
     ),
     info: text('The Mesos TaskInfo, as JSON, that is passed to the executor.'),
     group: optional(
-      closedObject(
-        {
-          name: text(
-            'The name of the Mesos task group, a set of tasks that are launched together. Must be unique among the groups of the Mesos executor that runs this task.',
-            { minLength: 1 },
-          ),
-          size: count('The number of tasks in the Mesos task group.', { minimum: 1 }),
-        },
-        { description: 'The Mesos task group that the task belongs to.' },
-      ),
+      describedObject('The Mesos task group that the task belongs to.', {
+        name: text(
+          'The name of the Mesos task group, a set of tasks that are launched together. Must be unique among the groups of the Mesos executor that runs this task.',
+          { minLength: 1 },
+        ),
+        size: count('The number of tasks in the Mesos task group.', { minimum: 1 }),
+      }),
     ),
-  },
-  {
-    description:
-      "The Mesos executor that runs this task. If set, the node agent does not start the task's own containers.",
   },
 );
 
-const executorOfShape = closedObject(
+const executorOfShape = describedObject(
+  'If set, this task is a Mesos executor that runs other tasks. The node agent serves the Mesos executor API to it.',
   {
     framework: text('The Mesos FrameworkInfo, as JSON, of the framework that the executor belongs to.'),
     info: text('The Mesos ExecutorInfo, as JSON, that describes the executor.'),
   },
-  {
-    description:
-      'If set, this task is a Mesos executor that runs other tasks. The node agent serves the Mesos executor API to it.',
-  },
 );
 
-export const taskSpecShape = closedObject(
+export const taskSpecShape = describedObject(
+  'The containers to run, and the constraints on where to run them.',
   {
     ...templateSpecFields,
     ephemeralContainers: optional(
@@ -167,51 +160,44 @@ export const taskSpecShape = closedObject(
       ),
     ),
   },
-  { description: 'The containers to run, and the constraints on where to run them.' },
 );
 
-const containerStateShape = closedObject(
+const containerStateShape = describedObject(
+  'The state of a container. Only one of waiting, running and terminated is set.',
   {
     waiting: optional(
-      closedObject(
-        {
-          reason: optional(text('The reason for waiting, such as CrashLoopBackOff.')),
-          message: optional(text('A human-readable explanation of why the container is waiting.')),
-        },
-        { description: 'Set while the container is waiting to start or restart.' },
-      ),
+      describedObject('Set while the container is waiting to start or restart.', {
+        reason: optional(text('The reason for waiting, such as CrashLoopBackOff.')),
+        message: optional(text('A human-readable explanation of why the container is waiting.')),
+      }),
     ),
     running: optional(
-      closedObject(
-        { startedAt: optional(time('The time at which the container started.')) },
-        { description: 'Set while the container is running.' },
-      ),
+      describedObject('Set while the container is running.', {
+        startedAt: optional(time('The time at which the container started.')),
+      }),
     ),
     terminated: optional(
-      closedObject(
-        {
-          exitCode: Type.Integer({ description: "The exit code of the container's main process." }),
-          signal: optional(
-            Type.Integer({ description: 'The number of the signal that terminated the container.' }),
+      describedObject('Set if the container has terminated.', {
+        exitCode: Type.Integer({ description: "The exit code of the container's main process." }),
+        signal: optional(
+          Type.Integer({ description: 'The number of the signal that terminated the container.' }),
+        ),
+        reason: optional(
+          text(
+            'The reason for the termination, such as Completed, Error, OOMKilled, ContainerCannotRun or ContainerStatusUnknown.',
           ),
-          reason: optional(
-            text(
-              'The reason for the termination, such as Completed, Error, OOMKilled, ContainerCannotRun or ContainerStatusUnknown.',
-            ),
-          ),
-          message: optional(text('A human-readable explanation of the termination.')),
-          startedAt: optional(time('The time at which the container started.')),
-          finishedAt: optional(time('The time at which the container terminated.')),
-          containerID: optional(text('The ID of the container that terminated.')),
-        },
-        { description: 'Set if the container has terminated.' },
-      ),
+        ),
+        message: optional(text('A human-readable explanation of the termination.')),
+        startedAt: optional(time('The time at which the container started.')),
+        finishedAt: optional(time('The time at which the container terminated.')),
+        containerID: optional(text('The ID of the container that terminated.')),
+      }),
     ),
   },
-  { description: 'The state of a container. Only one of waiting, running and terminated is set.' },
 );
 
-const finalStateShape = closedObject(
+const finalStateShape = describedObject(
+  "How a deleted task ended. Its Pod shows this state. The task's own phase stays as it was, because being stopped is neither a success nor a failure of its job.",
   {
     phase: oneOf(['Succeeded', 'Failed'], 'The phase that the exit codes of the containers result in.'),
     time: time('The time at which the task had stopped.'),
@@ -220,176 +206,148 @@ const finalStateShape = closedObject(
       'The last state of each container.',
     ),
   },
-  {
-    description:
-      "How a deleted task ended. Its Pod shows this state. The task's own phase stays as it was, because being stopped is neither a success nor a failure of its job.",
-  },
 );
 
-const volumeMountStatusShape = closedObject(
-  {
-    name: text('The name of the volume.'),
-    mountPath: text('The path at which the volume is mounted in the container.'),
-    readOnly: optional(flag('Whether the mount is read-only.')),
-    recursiveReadOnly: optional(
-      text(
-        'For a read-only mount, whether the file systems that are mounted below it are read-only too: Enabled or Disabled.',
-      ),
+const volumeMountStatusShape = describedObject('The status of one volume mount.', {
+  name: text('The name of the volume.'),
+  mountPath: text('The path at which the volume is mounted in the container.'),
+  readOnly: optional(flag('Whether the mount is read-only.')),
+  recursiveReadOnly: optional(
+    text(
+      'For a read-only mount, whether the file systems that are mounted below it are read-only too: Enabled or Disabled.',
     ),
-  },
-  { description: 'The status of one volume mount.' },
-);
+  ),
+});
 
-const containerStatusShape = closedObject(
-  {
-    name: text('The name of the container.'),
-    ready: flag('Whether the container is running and passes its readiness probe, if it has one.'),
-    started: optional(
-      flag('Whether the container is running and has passed its startup probe, if it has one.'),
+const containerStatusShape = describedObject('The status of one container.', {
+  name: text('The name of the container.'),
+  ready: flag('Whether the container is running and passes its readiness probe, if it has one.'),
+  started: optional(
+    flag('Whether the container is running and has passed its startup probe, if it has one.'),
+  ),
+  restartCount: count('The number of times that the node agent has restarted the container.'),
+  state: withDefault(containerStateShape, {}),
+  lastState: optional(containerStateShape),
+  readinessFailure: optional(
+    text('A recent error of the failing readiness probe. Unset once the probe passes.'),
+  ),
+  pullFailure: optional(
+    describedObject(
+      'Why the last pull failed, if the network or the registry caused it. Unset once a pull succeeds.',
+      {
+        cause: oneOf([...pullFailureCauses], 'The cause that the node agent determined.'),
+        image: text('The image of the container, or of one of its volumes.'),
+        host: text('The registry, or the mirror, token service or blob storage that could not be reached.'),
+        localCluster: optional(
+          flag("Whether the node uses the network and the logins of the user who ran 'gantry up'."),
+        ),
+      },
     ),
-    restartCount: count('The number of times that the node agent has restarted the container.'),
-    state: withDefault(containerStateShape, {}),
-    lastState: optional(containerStateShape),
-    readinessFailure: optional(
-      text('A recent error of the failing readiness probe. Unset once the probe passes.'),
+  ),
+  failedProbe: optional(
+    oneOf(
+      ['startup', 'liveness'],
+      "The probe whose failure caused the container's last termination. Unset if it was not terminated because of a probe.",
     ),
-    pullFailure: optional(
-      closedObject(
-        {
-          cause: oneOf([...pullFailureCauses], 'The cause that the node agent determined.'),
-          image: text('The image of the container, or of one of its volumes.'),
-          host: text('The registry, or the mirror, token service or blob storage that could not be reached.'),
-          localCluster: optional(
-            flag("Whether the node uses the network and the logins of the user who ran 'gantry up'."),
-          ),
-        },
-        {
-          description:
-            'Why the last pull failed, if the network or the registry caused it. Unset once a pull succeeds.',
-        },
-      ),
+  ),
+  peakMemory: optional(
+    text(
+      "The container's highest memory usage before its last termination, such as 64Mi. Set only if it was OOMKilled.",
     ),
-    failedProbe: optional(
-      oneOf(
-        ['startup', 'liveness'],
-        "The probe whose failure caused the container's last termination. Unset if it was not terminated because of a probe.",
-      ),
+  ),
+  resources: optional(resourcesShape),
+  allocatedResources: optional(
+    quantities('The resource requests that are allocated to the container on the node.'),
+  ),
+  cpus: optional(
+    text(
+      "The CPU cores assigned exclusively to the container, such as 2-3. Requires the node agent's --cpu-policy static.",
     ),
-    peakMemory: optional(
-      text(
-        "The container's highest memory usage before its last termination, such as 64Mi. Set only if it was OOMKilled.",
-      ),
-    ),
-    resources: optional(resourcesShape),
-    allocatedResources: optional(
-      quantities('The resource requests that are allocated to the container on the node.'),
-    ),
-    cpus: optional(
-      text(
-        "The CPU cores assigned exclusively to the container, such as 2-3. Requires the node agent's --cpu-policy static.",
-      ),
-    ),
-    volumeMounts: optional(list(volumeMountStatusShape, "The status of the container's volume mounts.")),
-    image: optional(text('The image that the container runs.')),
-    imageID: optional(text('The ID of the image that the container runs.')),
-    containerID: optional(text('The ID of the container.')),
-    pid: optional(
-      Type.Integer({ description: "The PID of the container's main process, in the node's PID namespace." }),
-    ),
-  },
-  { description: 'The status of one container.' },
-);
+  ),
+  volumeMounts: optional(list(volumeMountStatusShape, "The status of the container's volume mounts.")),
+  image: optional(text('The image that the container runs.')),
+  imageID: optional(text('The ID of the image that the container runs.')),
+  containerID: optional(text('The ID of the container.')),
+  pid: optional(
+    Type.Integer({ description: "The PID of the container's main process, in the node's PID namespace." }),
+  ),
+});
 
 /** A structured explanation of why a task is pending. */
-const pendingShape = closedObject(
-  {
-    reason: text('A machine-readable CamelCase reason, such as Unschedulable or NoNodes.'),
-    message: text('A human-readable, one-line explanation of why the task is pending.'),
-    since: time('The time at which the task became pending for its current reason.'),
-    nodes: optional(
-      closedObject(
-        {
-          total: count('The number of nodes that the scheduler evaluated.'),
-          rejected: list(
-            closedObject({
-              filter: text('The scheduler filter plugin that rejected the nodes counted in this entry.'),
-              reason: text('Why the pending task cannot run on this group of nodes.'),
-              count: count('The number of nodes rejected for this reason.'),
-            }),
-            'The nodes that the scheduler rejected for this task, counted by filter plugin and reason, with the largest group first.',
-          ),
-        },
-        { description: 'How many nodes the scheduler evaluated, and why it rejected them.' },
-      ),
-    ),
-    nodePool: optional(
-      text('For batch work that no existing node could run, a node pool whose machines could.'),
-    ),
-    tooLarge: optional(
-      Type.Boolean({
-        description:
-          "True if the task's requests exceed the allocatable resources of every node that could otherwise run it.",
-      }),
-    ),
-    closest: optional(
-      closedObject(
-        {
-          node: text(
-            'The name of the node that comes closest to having enough free resources for the pending task.',
-          ),
-          short: stringMap(
-            'The additional amount of each resource that the node would need to fit the task.',
-          ),
-        },
-        {
-          description:
-            'The node that comes closest to having enough resources for the task, and the resources that it lacks.',
-        },
-      ),
-    ),
-  },
-  { description: 'Explains why the task is still pending.' },
-);
-
-const usageShape = closedObject(
-  {
-    time: time(
-      'The time at which this usage summary was computed. The node agent updates the summary only when the usage changes by more than 10%, so this time can be old.',
-    ),
-    windowSeconds: count(
-      'The length in seconds of the window over which the usage percentiles (p50, p95, p99) and the peak were measured. At most five minutes.',
-    ),
-    p50: quantities(
-      'The median cpu and memory usage during the measurement window (windowSeconds). Memory is measured as the working set.',
-    ),
-    p95: quantities(
-      "The 95th percentile of the task's CPU and memory usage during the measurement window (windowSeconds).",
-    ),
-    p99: quantities("The 99th percentile of the task's CPU and memory usage over the last windowSeconds."),
-    peak: quantities(
-      "The task's highest cpu and memory usage during the measurement window (windowSeconds).",
-    ),
-    containers: optional(
-      list(
+const pendingShape = describedObject('Explains why the task is still pending.', {
+  reason: text('A machine-readable CamelCase reason, such as Unschedulable or NoNodes.'),
+  message: text('A human-readable, one-line explanation of why the task is pending.'),
+  since: time('The time at which the task became pending for its current reason.'),
+  nodes: optional(
+    describedObject('How many nodes the scheduler evaluated, and why it rejected them.', {
+      total: count('The number of nodes that the scheduler evaluated.'),
+      rejected: list(
         closedObject({
-          name: text('The name of the container.'),
-          p50: quantities("The container's median CPU and memory usage over the last windowSeconds."),
-          p95: quantities(
-            "The 95th percentile of the container's cpu and memory usage during the measurement window (windowSeconds).",
-          ),
-          peak: quantities(
-            "The container's highest measured CPU and memory usage during the measurement window (windowSeconds).",
-          ),
+          filter: text('The scheduler filter plugin that rejected the nodes counted in this entry.'),
+          reason: text('Why the pending task cannot run on this group of nodes.'),
+          count: count('The number of nodes rejected for this reason.'),
         }),
-        'The resource usage of each running container. Set only if the task has more than one container.',
-        { mapKeys: ['name'] },
+        'The nodes that the scheduler rejected for this task, counted by filter plugin and reason, with the largest group first.',
       ),
+    }),
+  ),
+  nodePool: optional(
+    text('For batch work that no existing node could run, a node pool whose machines could.'),
+  ),
+  tooLarge: optional(
+    Type.Boolean({
+      description:
+        "True if the task's requests exceed the allocatable resources of every node that could otherwise run it.",
+    }),
+  ),
+  closest: optional(
+    describedObject(
+      'The node that comes closest to having enough resources for the task, and the resources that it lacks.',
+      {
+        node: text(
+          'The name of the node that comes closest to having enough free resources for the pending task.',
+        ),
+        short: stringMap('The additional amount of each resource that the node would need to fit the task.'),
+      },
     ),
-  },
-  { description: "A summary of the task's recent resource usage." },
-);
+  ),
+});
 
-export const taskStatusShape = closedObject(
+const usageShape = describedObject("A summary of the task's recent resource usage.", {
+  time: time(
+    'The time at which this usage summary was computed. The node agent updates the summary only when the usage changes by more than 10%, so this time can be old.',
+  ),
+  windowSeconds: count(
+    'The length in seconds of the window over which the usage percentiles (p50, p95, p99) and the peak were measured. At most five minutes.',
+  ),
+  p50: quantities(
+    'The median cpu and memory usage during the measurement window (windowSeconds). Memory is measured as the working set.',
+  ),
+  p95: quantities(
+    "The 95th percentile of the task's CPU and memory usage during the measurement window (windowSeconds).",
+  ),
+  p99: quantities("The 99th percentile of the task's CPU and memory usage over the last windowSeconds."),
+  peak: quantities("The task's highest cpu and memory usage during the measurement window (windowSeconds)."),
+  containers: optional(
+    list(
+      closedObject({
+        name: text('The name of the container.'),
+        p50: quantities("The container's median CPU and memory usage over the last windowSeconds."),
+        p95: quantities(
+          "The 95th percentile of the container's cpu and memory usage during the measurement window (windowSeconds).",
+        ),
+        peak: quantities(
+          "The container's highest measured CPU and memory usage during the measurement window (windowSeconds).",
+        ),
+      }),
+      'The resource usage of each running container. Set only if the task has more than one container.',
+      { mapKeys: ['name'] },
+    ),
+  ),
+});
+
+export const taskStatusShape = describedObject(
+  'The most recently observed state of the task, as reported by the node agent.',
   {
     phase: withDefault(oneOf(taskPhases, 'The lifecycle phase of the task.'), 'Pending'),
     reason: optional(
@@ -474,13 +432,12 @@ export const taskStatusShape = closedObject(
       ),
     ),
   },
-  { description: 'The most recently observed state of the task, as reported by the node agent.' },
 );
 
 export const taskShape = objectShape(
   names.Task,
-  { spec: taskSpecShape, status: withDefault(taskStatusShape, {}) },
   'One instance of a job: a group of containers that run together on one node. The equivalent of a Kubernetes Pod.',
+  { spec: taskSpecShape, status: withDefault(taskStatusShape, {}) },
 );
 
 export type Task = Static<typeof taskShape>;

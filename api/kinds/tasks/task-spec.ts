@@ -15,6 +15,7 @@ import {
   choice,
   closedObject,
   count,
+  describedObject,
   flag,
   list,
   oneOf,
@@ -65,33 +66,30 @@ export {
   type SpreadConstraint,
 };
 
-const tolerationShape = closedObject(
-  {
-    key: optional(
-      text(
-        'The taint key that the toleration applies to. If unset with the operator Exists, all taints are tolerated.',
-      ),
+const tolerationShape = describedObject('Allows the task to run on nodes that have a matching taint.', {
+  key: optional(
+    text(
+      'The taint key that the toleration applies to. If unset with the operator Exists, all taints are tolerated.',
     ),
-    operator: withDefault(
-      oneOf(
-        ['Equal', 'Exists'],
-        'Equal matches taints with the given value. Exists matches taints with any value.',
-      ),
-      'Equal',
+  ),
+  operator: withDefault(
+    oneOf(
+      ['Equal', 'Exists'],
+      'Equal matches taints with the given value. Exists matches taints with any value.',
     ),
-    value: optional(text('The taint value that the toleration matches.')),
-    effect: optional(
-      oneOf(
-        ['NoSchedule', 'PreferNoSchedule', 'NoExecute'],
-        'The taint effect that the toleration matches. If unset, all effects match.',
-      ),
+    'Equal',
+  ),
+  value: optional(text('The taint value that the toleration matches.')),
+  effect: optional(
+    oneOf(
+      ['NoSchedule', 'PreferNoSchedule', 'NoExecute'],
+      'The taint effect that the toleration matches. If unset, all effects match.',
     ),
-    tolerationSeconds: optional(
-      count('The number of seconds for which a NoExecute taint is tolerated before the task is evicted.'),
-    ),
-  },
-  { description: 'Allows the task to run on nodes that have a matching taint.' },
-);
+  ),
+  tolerationSeconds: optional(
+    count('The number of seconds for which a NoExecute taint is tolerated before the task is evicted.'),
+  ),
+});
 
 /** The spec fields that a Job's template may set. */
 export const templateSpecFields = {
@@ -236,9 +234,7 @@ export const templateSpecFields = {
   ...taskNameFields,
 };
 
-export const templateSpecShape = closedObject(templateSpecFields, {
-  description: "The spec of each of the job's tasks.",
-});
+export const templateSpecShape = describedObject("The spec of each of the job's tasks.", templateSpecFields);
 
 export type TemplateSpec = Static<typeof templateSpecShape>;
 export type Toleration = Static<typeof tolerationShape>;

@@ -38,10 +38,7 @@ export { isTerminal, type TaskPhase, taskPhases, taskTransitions };
 
 export const taskKind = defineKind<Task>({
   ...names.Task,
-  description:
-    'One instance of a job: a group of containers that run together on one node. The equivalent of a Kubernetes Pod.',
   schema: taskShape,
-  statusSubresource: true,
   selectableFields: {
     'spec.nodeName': ({ spec }) => spec.nodeName,
     'spec.job': ({ spec }) => spec.job,

@@ -6,8 +6,8 @@ import Type, { type Static } from 'typebox';
 import type { Messages, Rule } from '../field-rules.ts';
 import { labelKeyClashes, validateSelector } from '../selector-rules.ts';
 import {
-  closedObject,
   count,
+  describedObject,
   labelSelectorShape,
   list,
   oneOf,
@@ -19,7 +19,8 @@ import { qualifiedName } from '../value-rules.ts';
 
 const inclusionPolicies = ['Honor', 'Ignore'] as const;
 
-const spreadConstraintShape = closedObject(
+const spreadConstraintShape = describedObject(
+  'Limits how unevenly matching tasks may be spread across topology domains.',
   {
     maxSkew: count(
       'The maximum allowed difference between the number of matching tasks in a domain and the number in the domain with the fewest.',
@@ -64,7 +65,6 @@ const spreadConstraintShape = closedObject(
       'Ignore',
     ),
   },
-  { description: 'Limits how unevenly matching tasks may be spread across topology domains.' },
 );
 
 export const spreadConstraintsShape = list(

@@ -3,16 +3,13 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { forbidden } from '../causes.ts';
-import { closedObject, list, text } from '../shapes.ts';
+import { describedObject, list, text } from '../shapes.ts';
 
-export const authorShape = closedObject(
+export const authorShape = describedObject(
+  'The user who last changed the spec, other than to suspend or resume it. Each run may use only the queues, priority classes and notification Secrets that this user may use. Set by the API server.',
   {
     name: text('The name of the user.'),
     groups: list(text('The name of a group.'), 'The groups that the user had at the time.'),
-  },
-  {
-    description:
-      'The user who last changed the spec, other than to suspend or resume it. Each run may use only the queues, priority classes and notification Secrets that this user may use. Set by the API server.',
   },
 );
 

@@ -11,6 +11,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  describedObject,
   flag,
   list,
   objectShape,
@@ -22,27 +23,23 @@ import {
 } from '../shapes.ts';
 import { authorCauses, authorShape } from './author.ts';
 
-const backfillSpecShape = closedObject(
-  {
-    cronWorkflowName: text('The name of the CronWorkflow to run, in the same namespace. Immutable.'),
-    from: time('The start of the range of scheduled times, inclusive. Immutable.'),
-    to: time(
-      'The end of the range of scheduled times, inclusive. A time in the future does not run before it is due. Immutable.',
-    ),
-    parallelism: withDefault(
-      count('The maximum number of workflows that this backfill runs at once.', { minimum: 1, maximum: 500 }),
-      1,
-    ),
-    rerun: optional(
-      flag(
-        'If true, times that have already had a run are run again. By default they are skipped. Immutable.',
-      ),
-    ),
-  },
-  { description: 'The CronWorkflow and the range of scheduled times to run.' },
-);
+const backfillSpecShape = describedObject('The CronWorkflow and the range of scheduled times to run.', {
+  cronWorkflowName: text('The name of the CronWorkflow to run, in the same namespace. Immutable.'),
+  from: time('The start of the range of scheduled times, inclusive. Immutable.'),
+  to: time(
+    'The end of the range of scheduled times, inclusive. A time in the future does not run before it is due. Immutable.',
+  ),
+  parallelism: withDefault(
+    count('The maximum number of workflows that this backfill runs at once.', { minimum: 1, maximum: 500 }),
+    1,
+  ),
+  rerun: optional(
+    flag('If true, times that have already had a run are run again. By default they are skipped. Immutable.'),
+  ),
+});
 
-const backfillStatusShape = closedObject(
+const backfillStatusShape = describedObject(
+  'The most recently observed state of the backfill. Set by the backfill controller.',
   {
     phase: optional(
       oneOf(['Running', 'Complete', 'Failed'], 'A one-word summary of the state of the backfill.'),
@@ -75,16 +72,14 @@ const backfillStatusShape = closedObject(
     author: optional(authorShape),
     conditions: optional(conditionsShape),
   },
-  { description: 'The most recently observed state of the backfill. Set by the backfill controller.' },
 );
 
 const description = 'Runs a CronWorkflow for the scheduled times in a range.';
 
-const backfillShape = objectShape(
-  names.Backfill,
-  { spec: backfillSpecShape, status: withDefault(backfillStatusShape, {}) },
-  description,
-);
+const backfillShape = objectShape(names.Backfill, description, {
+  spec: backfillSpecShape,
+  status: withDefault(backfillStatusShape, {}),
+});
 
 export type Backfill = Static<typeof backfillShape>;
 
@@ -98,9 +93,7 @@ function counter(
 
 export const backfillKind = defineKind<Backfill>({
   ...names.Backfill,
-  description,
   schema: backfillShape,
-  statusSubresource: true,
   columns: [
     nameColumn,
     textColumn('From', 'The start of the range.', ({ spec }) => spec.from),

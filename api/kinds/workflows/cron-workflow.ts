@@ -16,7 +16,16 @@ import {
   timingCauses,
 } from '../jobs/cron-fields.ts';
 import { names } from '../names.ts';
-import { closedObject, list, objectShape, optional, text, time, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  describedObject,
+  list,
+  objectShape,
+  optional,
+  text,
+  time,
+  withDefault,
+} from '../shapes.ts';
 import { authorCauses, authorShape } from './author.ts';
 import { cronWorkflowDraft, type ScheduleValue, scheduleValues } from './cron-workflow-draft.ts';
 import { definitionWarnings } from './definition-rules.ts';
@@ -31,30 +40,28 @@ function ofWorkflows<S extends TSchema>(field: S): S {
   return Type.IsOptional(field) ? (Type.Optional(copy) as S) : copy;
 }
 
-const cronWorkflowSpecShape = closedObject(
-  {
-    schedule: ofWorkflows(cronFields.schedule),
-    timeZone: cronFields.timeZone,
-    suspend: ofWorkflows(cronFields.suspend),
-    concurrencyPolicy: ofWorkflows(cronFields.concurrencyPolicy),
-    successfulJobsHistoryLimit: ofWorkflows(cronFields.successfulJobsHistoryLimit),
-    failedJobsHistoryLimit: ofWorkflows(cronFields.failedJobsHistoryLimit),
-    startingDeadlineSeconds: ofWorkflows(startingDeadline(1)),
-    notify: optional(notifyShape),
-    scheduleArguments: optional(
-      Type.Unsafe<Record<string, ScheduleValue>>({
-        type: 'object',
-        additionalProperties: { type: 'string', enum: [...scheduleValues] },
-        description:
-          'Arguments that depend on the time of the run, by parameter name. ScheduledTime is the time for which the run is scheduled, in RFC 3339 format and UTC. ScheduledDate is its date (YYYY-MM-DD) in spec.timeZone. PreviousTime and PreviousDate are the same for the preceding time of the schedule.',
-      }),
-    ),
-    workflowSpec: workflowSpecShape,
-  },
-  { description: 'The workflow to run, and its schedule.' },
-);
+const cronWorkflowSpecShape = describedObject('The workflow to run, and its schedule.', {
+  schedule: ofWorkflows(cronFields.schedule),
+  timeZone: cronFields.timeZone,
+  suspend: ofWorkflows(cronFields.suspend),
+  concurrencyPolicy: ofWorkflows(cronFields.concurrencyPolicy),
+  successfulJobsHistoryLimit: ofWorkflows(cronFields.successfulJobsHistoryLimit),
+  failedJobsHistoryLimit: ofWorkflows(cronFields.failedJobsHistoryLimit),
+  startingDeadlineSeconds: ofWorkflows(startingDeadline(1)),
+  notify: optional(notifyShape),
+  scheduleArguments: optional(
+    Type.Unsafe<Record<string, ScheduleValue>>({
+      type: 'object',
+      additionalProperties: { type: 'string', enum: [...scheduleValues] },
+      description:
+        'Arguments that depend on the time of the run, by parameter name. ScheduledTime is the time for which the run is scheduled, in RFC 3339 format and UTC. ScheduledDate is its date (YYYY-MM-DD) in spec.timeZone. PreviousTime and PreviousDate are the same for the preceding time of the schedule.',
+    }),
+  ),
+  workflowSpec: workflowSpecShape,
+});
 
-const cronWorkflowStatusShape = closedObject(
+const cronWorkflowStatusShape = describedObject(
+  'The most recently observed state of the CronWorkflow. Set by its controllers.',
   {
     active: optional(
       list(
@@ -66,15 +73,12 @@ const cronWorkflowStatusShape = closedObject(
     lastSuccessfulTime: optional(time('The time at which a workflow last completed successfully.')),
     nextScheduleTime: optional(time('The time at which the next workflow is due.')),
     lastFailure: optional(
-      closedObject(
-        {
-          workflow: text('The name of the workflow.'),
-          time: time('The time at which the workflow failed.'),
-          reason: text('A machine-readable CamelCase reason for the failure.'),
-          message: text('A human-readable explanation of why the workflow failed, or why it did not start.'),
-        },
-        { description: 'The most recent workflow that failed. This field remains set after it is deleted.' },
-      ),
+      describedObject('The most recent workflow that failed. This field remains set after it is deleted.', {
+        workflow: text('The name of the workflow.'),
+        time: time('The time at which the workflow failed.'),
+        reason: text('A machine-readable CamelCase reason for the failure.'),
+        message: text('A human-readable explanation of why the workflow failed, or why it did not start.'),
+      }),
     ),
     startedRanges: optional(
       list(
@@ -96,16 +100,14 @@ const cronWorkflowStatusShape = closedObject(
     author: optional(authorShape),
     notifications: optional(notificationsShape),
   },
-  { description: 'The most recently observed state of the CronWorkflow. Set by its controllers.' },
 );
 
 const description = 'Runs a workflow on a repeating schedule.';
 
-const cronWorkflowShape = objectShape(
-  names.CronWorkflow,
-  { spec: cronWorkflowSpecShape, status: withDefault(cronWorkflowStatusShape, {}) },
-  description,
-);
+const cronWorkflowShape = objectShape(names.CronWorkflow, description, {
+  spec: cronWorkflowSpecShape,
+  status: withDefault(cronWorkflowStatusShape, {}),
+});
 
 export type CronWorkflow = Static<typeof cronWorkflowShape>;
 
@@ -113,9 +115,7 @@ export const workflowSpecPath = 'spec.workflowSpec';
 
 export const cronWorkflowKind = defineKind<CronWorkflow>({
   ...names.CronWorkflow,
-  description,
   schema: cronWorkflowShape,
-  statusSubresource: true,
   columns: [
     ...cronColumns<CronWorkflow>({ noTimeZone: 'UTC', suspended: (isSuspended) => isSuspended }),
     wideOnly(

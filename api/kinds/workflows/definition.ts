@@ -7,6 +7,7 @@ import { jobSpecShape } from '../jobs/job.ts';
 import {
   closedObject,
   count,
+  describedObject,
   flag,
   keepingNulls,
   list,
@@ -33,36 +34,33 @@ const parameterShape = closedObject({
   description: optional(text('What the parameter means.')),
 });
 
-const approvalShape = closedObject(
-  {
-    message: optional(text('The question that approvers see.', { maxLength: 1000 })),
-    users: optional(
-      list(
-        text('The name of a user.'),
-        'The users who may decide. If both users and groups are unset, everyone with the RBAC permission to create workflows/approval may.',
-      ),
+const approvalShape = describedObject('Makes the step wait until a user approves or rejects it.', {
+  message: optional(text('The question that approvers see.', { maxLength: 1000 })),
+  users: optional(
+    list(
+      text('The name of a user.'),
+      'The users who may decide. If both users and groups are unset, everyone with the RBAC permission to create workflows/approval may.',
     ),
-    groups: optional(list(text('The name of a group.'), 'The groups whose members may decide.')),
-    preventSelfApproval: optional(
-      flag(
-        "If true, the authors of the run, which the workflow's status.authors lists, may not approve the step. Service accounts may approve it only if `users` names them.",
-      ),
+  ),
+  groups: optional(list(text('The name of a group.'), 'The groups whose members may decide.')),
+  preventSelfApproval: optional(
+    flag(
+      "If true, the authors of the run, which the workflow's status.authors lists, may not approve the step. Service accounts may approve it only if `users` names them.",
     ),
-    timeoutSeconds: optional(
-      count('The number of seconds after which the step fails if no user has approved or rejected it.', {
-        minimum: 1,
-      }),
-    ),
-  },
-  { description: 'Makes the step wait until a user approves or rejects it.' },
-);
+  ),
+  timeoutSeconds: optional(
+    count('The number of seconds after which the step fails if no user has approved or rejected it.', {
+      minimum: 1,
+    }),
+  ),
+});
 
-const callShape = closedObject(
+const callShape = describedObject(
+  'Makes the step run another workflow, whose outputs become the outputs of the step.',
   {
     template: text('The name of a WorkflowTemplate in the same namespace.', { minLength: 1 }),
     arguments: optional(expressionMap("A CEL expression for each of the template's parameters, by name.")),
   },
-  { description: 'Makes the step run another workflow, whose outputs become the outputs of the step.' },
 );
 
 export const stepShape = closedObject({
@@ -151,9 +149,10 @@ export const definitionFields = {
   ),
 };
 
-export const definitionShape = closedObject(definitionFields, {
-  description: 'The parameters, the steps to run, and the dependencies between the steps.',
-});
+export const definitionShape = describedObject(
+  'The parameters, the steps to run, and the dependencies between the steps.',
+  definitionFields,
+);
 
 export type WorkflowDefinition = Static<typeof definitionShape>;
 export type WorkflowStep = Static<typeof stepShape>;

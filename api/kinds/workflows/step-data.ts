@@ -1,7 +1,7 @@
 /** Schemas for the data flow of a workflow: outputs, fan-out, artifacts and caching. step-data-rules.ts validates them. */
 import type { Static } from 'typebox';
 import { bucketFields } from '../bucket.ts';
-import { closedObject, count, flag, list, oneOf, optional, text } from '../shapes.ts';
+import { closedObject, count, describedObject, flag, list, oneOf, optional, text } from '../shapes.ts';
 import { outputsShape } from '../tasks/task-outputs.ts';
 import { expression } from './expression-shapes.ts';
 
@@ -12,7 +12,8 @@ const artifactName = (description: string) =>
     maxLength: 63,
   });
 
-const artifactsShape = closedObject(
+const artifactsShape = describedObject(
+  "Directories of files that pass between steps through the workflow's artifactStore.",
   {
     inputs: optional(
       list(
@@ -42,7 +43,6 @@ const artifactsShape = closedObject(
       ),
     ),
   },
-  { description: "Directories of files that pass between steps through the workflow's artifactStore." },
 );
 
 export const stepDataFields = {
@@ -59,52 +59,47 @@ export const stepDataFields = {
   ),
   artifacts: optional(artifactsShape),
   cache: optional(
-    closedObject(
+    describedObject(
+      'Reuses the result of an earlier step in the same namespace that had the same job, variables and input artifacts.',
       {
         ttlSeconds: count('The number of seconds for which a result may be reused.', { minimum: 1 }),
-      },
-      {
-        description:
-          'Reuses the result of an earlier step in the same namespace that had the same job, variables and input artifacts.',
       },
     ),
   ),
 };
 
-export const artifactStoreShape = closedObject(
+export const artifactStoreShape = describedObject(
+  "Where the steps' artifacts are stored. Set either claimName or s3.",
   {
     claimName: optional(
       text('A PersistentVolumeClaim. Steps can run on different nodes only if its volume is shared.'),
     ),
     s3: optional(
-      closedObject(
-        {
-          ...bucketFields,
-          secretName: optional(
-            text(
-              'A Secret with the keys `accessKeyId` and `secretAccessKey`, and optionally `sessionToken`, `ca.crt`, `httpsProxy`, `httpProxy` and `noProxy`. Required unless instanceRole is true.',
-            ),
+      describedObject('A bucket of an S3-compatible service. Tasks copy their artifacts with rclone.', {
+        ...bucketFields,
+        secretName: optional(
+          text(
+            'A Secret with the keys `accessKeyId` and `secretAccessKey`, and optionally `sessionToken`, `ca.crt`, `httpsProxy`, `httpProxy` and `noProxy`. Required unless instanceRole is true.',
           ),
-          instanceRole: optional(
-            flag(
-              "If true, tasks get temporary credentials for their node's role from the cloud's metadata service, which they must be able to reach.",
-            ),
+        ),
+        instanceRole: optional(
+          flag(
+            "If true, tasks get temporary credentials for their node's role from the cloud's metadata service, which they must be able to reach.",
           ),
-          serverSideEncryption: optional(
-            oneOf(
-              ['AES256', 'aws:kms'],
-              'The encryption to request for each object. A bucket that uses SSE-KMS needs aws:kms, even if that is its default.',
-            ),
+        ),
+        serverSideEncryption: optional(
+          oneOf(
+            ['AES256', 'aws:kms'],
+            'The encryption to request for each object. A bucket that uses SSE-KMS needs aws:kms, even if that is its default.',
           ),
-          kmsKeyId: optional(
-            text('The ID or ARN of the key for aws:kms. If unset, the service chooses the key.', {
-              minLength: 1,
-              maxLength: 2048,
-            }),
-          ),
-        },
-        { description: 'A bucket of an S3-compatible service. Tasks copy their artifacts with rclone.' },
-      ),
+        ),
+        kmsKeyId: optional(
+          text('The ID or ARN of the key for aws:kms. If unset, the service chooses the key.', {
+            minLength: 1,
+            maxLength: 2048,
+          }),
+        ),
+      }),
     ),
     reclaimPolicy: optional(
       oneOf(
@@ -118,9 +113,6 @@ export const artifactStoreShape = closedObject(
         { minLength: 1, maxLength: 512 },
       ),
     ),
-  },
-  {
-    description: "Where the steps' artifacts are stored. Set either claimName or s3.",
   },
 );
 

@@ -9,6 +9,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  describedObject,
   flag,
   list,
   oneOf,
@@ -39,26 +40,20 @@ const stepStatusShape = closedObject({
   ),
   ...stepDataStatusFields,
   approval: optional(
-    closedObject(
-      {
-        decision: oneOf(approvalDecisions, 'Whether the step was approved or rejected.'),
-        user: text('The authenticated user who decided.'),
-        time: time('The time of the decision.'),
-        comment: optional(text("The user's comment.")),
-      },
-      { description: 'For an approval step, the decision. Set by the API server.' },
-    ),
+    describedObject('For an approval step, the decision. Set by the API server.', {
+      decision: oneOf(approvalDecisions, 'Whether the step was approved or rejected.'),
+      user: text('The authenticated user who decided.'),
+      time: time('The time of the decision.'),
+      comment: optional(text("The user's comment.")),
+    }),
   ),
 });
 
-const stopShape = closedObject(
-  {
-    reason: oneOf(['Stopped', 'DeadlineExceeded'], 'Whether a user or the deadline stopped the workflow.'),
-    user: optional(text('The authenticated user who stopped the workflow.')),
-    time: time('The time of the request.'),
-  },
-  { description: 'Set if the workflow was told to stop.' },
-);
+const stopShape = describedObject('Set if the workflow was told to stop.', {
+  reason: oneOf(['Stopped', 'DeadlineExceeded'], 'Whether a user or the deadline stopped the workflow.'),
+  user: optional(text('The authenticated user who stopped the workflow.')),
+  time: time('The time of the request.'),
+});
 
 const templateCopyShape = closedObject({
   name: text('The name of the WorkflowTemplate.'),
@@ -66,7 +61,8 @@ const templateCopyShape = closedObject({
   spec: Type.Unsafe<WorkflowDefinition>(opaqueObject('The spec of the WorkflowTemplate.')),
 });
 
-export const workflowStatusShape = closedObject(
+export const workflowStatusShape = describedObject(
+  'The most recently observed state of the workflow. Set by the workflow controller.',
   {
     phase: optional(
       oneOf(
@@ -100,7 +96,6 @@ export const workflowStatusShape = closedObject(
     ),
     conditions: optional(conditionsShape),
   },
-  { description: 'The most recently observed state of the workflow. Set by the workflow controller.' },
 );
 
 export type WorkflowStatus = Static<typeof workflowStatusShape>;

@@ -11,8 +11,8 @@ import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../defi
 import { names } from '../names.ts';
 import {
   atomic,
-  closedObject,
   count,
+  describedObject,
   flag,
   keepingNulls,
   list,
@@ -30,7 +30,8 @@ import { workflowStatusShape } from './workflow-status.ts';
 
 export type { WorkflowStep } from './definition.ts';
 
-export const workflowSpecShape = closedObject(
+export const workflowSpecShape = describedObject(
+  'The steps to run and the dependencies between them, or a template and its arguments.',
   {
     template: optional(
       text('The name of the WorkflowTemplate to run, instead of steps of its own.', { minLength: 1 }),
@@ -45,17 +46,15 @@ export const workflowSpecShape = closedObject(
       ),
     ),
   },
-  { description: 'The steps to run and the dependencies between them, or a template and its arguments.' },
 );
 
 const description =
   'A run of steps in dependency order. Each step is a job, an approval or another workflow.';
 
-const workflowShape = objectShape(
-  names.Workflow,
-  { spec: workflowSpecShape, status: withDefault(workflowStatusShape, {}) },
-  description,
-);
+const workflowShape = objectShape(names.Workflow, description, {
+  spec: workflowSpecShape,
+  status: withDefault(workflowStatusShape, {}),
+});
 
 export type Workflow = Static<typeof workflowShape>;
 export type WorkflowSpec = Workflow['spec'];
@@ -69,9 +68,7 @@ const maxTrackedSteps = 500;
 
 export const workflowKind = defineKind<Workflow>({
   ...names.Workflow,
-  description,
   schema: workflowShape,
-  statusSubresource: true,
   selectableFields: { 'spec.template': ({ spec }) => spec.template },
   columns: [
     nameColumn,

@@ -19,6 +19,7 @@ import { neverDue, scheduleProblem } from '../jobs/cron-schedule.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
+  describedObject,
   list,
   objectMetaShape,
   objectReferenceShape,
@@ -51,36 +52,28 @@ export interface BatchCronJob extends KubeObject {
   };
 }
 
-const description = 'A CronJob creates batch/v1 Jobs on a schedule.';
-
-const jobTemplateShape = closedObject(
-  { metadata: withDefault(objectMetaShape, {}), spec: batchJobSpecShape },
-  { description: 'The template for the Jobs that the CronJob creates.' },
-);
+const jobTemplateShape = describedObject('The template for the Jobs that the CronJob creates.', {
+  metadata: withDefault(objectMetaShape, {}),
+  spec: batchJobSpecShape,
+});
 
 export const batchCronJobKind = defineKind<BatchCronJob>({
   ...names.BatchCronJob,
-  description,
-  schema: objectShape(
-    names.BatchCronJob,
-    {
-      spec: closedObject({
-        ...cronFields,
-        timeZone: optional(unsetDiffersFromEmpty(cronFields.timeZone)),
-        startingDeadlineSeconds: optional({ ...startingDeadline(0), maximum: Number.MAX_SAFE_INTEGER }),
-        jobTemplate: jobTemplateShape,
+  schema: objectShape(names.BatchCronJob, 'A CronJob creates batch/v1 Jobs on a schedule.', {
+    spec: closedObject({
+      ...cronFields,
+      timeZone: optional(unsetDiffersFromEmpty(cronFields.timeZone)),
+      startingDeadlineSeconds: optional({ ...startingDeadline(0), maximum: Number.MAX_SAFE_INTEGER }),
+      jobTemplate: jobTemplateShape,
+    }),
+    status: withDefault(
+      closedObject({
+        active: optional(list(objectReferenceShape, 'The Jobs that have not finished.')),
+        ...cronTimes,
       }),
-      status: withDefault(
-        closedObject({
-          active: optional(list(objectReferenceShape, 'The Jobs that have not finished.')),
-          ...cronTimes,
-        }),
-        {},
-      ),
-    },
-    description,
-  ),
-  statusSubresource: true,
+      {},
+    ),
+  }),
   columns: [
     ...cronColumns<BatchCronJob>({
       noTimeZone: '<none>',

@@ -9,7 +9,17 @@ import { rerunAnnotation } from '../jobs/job-labels.ts';
 import { defaultBackoffLimit } from '../jobs/job-state.ts';
 import { asSet, conditionsWith, replacedByApply } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
-import { closedObject, count, list, objectShape, optional, text, time, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  count,
+  describedObject,
+  list,
+  objectShape,
+  optional,
+  text,
+  time,
+  withDefault,
+} from '../shapes.ts';
 import { completionsOf, durationOf, stateOf } from './batch-job-cells.ts';
 import { batchJobCauses, generatedLabels, uidLabel } from './batch-job-rules.ts';
 import { type BatchJob, type BatchJobSpec, batchJobSpecShape } from './batch-job-spec.ts';
@@ -31,14 +41,11 @@ const statusShape = closedObject({
   startTime: optional(time('When the Job started or was last resumed.')),
   completionTime: optional(time('When the Job completed.')),
   uncountedTerminatedPods: optional(
-    closedObject(
+    describedObject(
+      'In Kubernetes, the terminated pods that are not yet counted in `succeeded` or `failed`. Always empty in Gantry, which counts pods as soon as they terminate.',
       {
         succeeded: optional(asSet(list(text('A UID.'), 'The pods that succeeded.'))),
         failed: optional(asSet(list(text('A UID.'), 'The pods that failed.'))),
-      },
-      {
-        description:
-          'In Kubernetes, the terminated pods that are not yet counted in `succeeded` or `failed`. Always empty in Gantry, which counts pods as soon as they terminate.',
       },
     ),
   ),
@@ -54,13 +61,10 @@ const statusShape = closedObject({
 
 export const batchJobKind = defineKind<BatchJob>({
   ...names.BatchJob,
-  description,
-  schema: objectShape(
-    names.BatchJob,
-    { spec: batchJobSpecShape, status: withDefault(statusShape, {}) },
-    description,
-  ),
-  statusSubresource: true,
+  schema: objectShape(names.BatchJob, description, {
+    spec: batchJobSpecShape,
+    status: withDefault(statusShape, {}),
+  }),
   selectableFields: { 'status.successful': ({ status }) => String(status.succeeded ?? 0) },
   columns: [
     nameColumn,

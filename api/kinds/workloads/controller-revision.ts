@@ -13,27 +13,21 @@ import { atomic, count, objectShape, opaqueObject, optional } from '../shapes.ts
 
 const description = 'A ControllerRevision is a revision of a workload, retained for rollback.';
 
-const controllerRevisionShape = objectShape(
-  names.ControllerRevision,
-  {
-    data: optional(atomic(opaqueObject('The serialized state of the revision. Immutable.'))),
-    revision: {
-      ...count('The revision number. The newest revision has the highest.', {
-        maximum: 2 ** 63,
-      }),
-      default: 0,
-    },
+const controllerRevisionShape = objectShape(names.ControllerRevision, description, {
+  data: optional(atomic(opaqueObject('The serialized state of the revision. Immutable.'))),
+  revision: {
+    ...count('The revision number. The newest revision has the highest.', {
+      maximum: 2 ** 63,
+    }),
+    default: 0,
   },
-  description,
-);
+});
 
 export type ControllerRevision = Static<typeof controllerRevisionShape>;
 
 export const controllerRevisionKind = defineKind<ControllerRevision>({
   ...names.ControllerRevision,
-  description,
   schema: controllerRevisionShape,
-  statusSubresource: false,
   columns: [
     nameColumn,
     textColumn('Controller', 'The workload that owns the revision.', (revision) => {

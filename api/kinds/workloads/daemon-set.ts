@@ -96,22 +96,16 @@ const counted = (
 
 export const daemonSetKind = defineKind<DaemonSet>({
   ...names.DaemonSet,
-  description,
-  schema: objectShape(
-    names.DaemonSet,
-    {
-      spec: closedObject({
-        selector: selectorShape,
-        template: podTemplateShape,
-        updateStrategy: withDefault(updateStrategyShape, {}),
-        minReadySeconds: optional(count('Seconds a new pod must be ready before it counts as available.')),
-        revisionHistoryLimit: withDefault(count('The number of old revisions to retain for rollback.'), 10),
-      }),
-      status: withDefault(statusShape, {}),
-    },
-    description,
-  ),
-  statusSubresource: true,
+  schema: objectShape(names.DaemonSet, description, {
+    spec: closedObject({
+      selector: selectorShape,
+      template: podTemplateShape,
+      updateStrategy: withDefault(updateStrategyShape, {}),
+      minReadySeconds: optional(count('Seconds a new pod must be ready before it counts as available.')),
+      revisionHistoryLimit: withDefault(count('The number of old revisions to retain for rollback.'), 10),
+    }),
+    status: withDefault(statusShape, {}),
+  }),
   columns: [
     nameColumn,
     counted(

@@ -11,6 +11,7 @@ import { names } from '../names.ts';
 import {
   closedObject,
   count,
+  describedObject,
   flag,
   intOrPercent,
   objectShape,
@@ -59,74 +60,60 @@ export interface Deployment extends KubeObject {
 
 const description = 'A Deployment keeps a number of pods running and rolls out changes to their template.';
 
-const strategyShape = closedObject(
-  {
-    type: withDefault(
-      oneOf(
-        ['RollingUpdate', 'Recreate'],
-        'RollingUpdate replaces pods gradually. Recreate terminates all old pods before starting new ones.',
-      ),
-      'RollingUpdate',
+const strategyShape = describedObject('How old pods are replaced with new ones.', {
+  type: withDefault(
+    oneOf(
+      ['RollingUpdate', 'Recreate'],
+      'RollingUpdate replaces pods gradually. Recreate terminates all old pods before starting new ones.',
     ),
-    rollingUpdate: optional(
-      closedObject(
-        {
-          maxUnavailable: optional(
-            intOrPercent(
-              'The number or percentage of pods that may be unavailable during an update. Defaults to 25%.',
-            ),
-          ),
-          maxSurge: optional(
-            intOrPercent(
-              'The number or percentage of additional pods that may run during an update. Defaults to 25%.',
-            ),
-          ),
-        },
-        { description: 'The limits of a rolling update.' },
+    'RollingUpdate',
+  ),
+  rollingUpdate: optional(
+    describedObject('The limits of a rolling update.', {
+      maxUnavailable: optional(
+        intOrPercent(
+          'The number or percentage of pods that may be unavailable during an update. Defaults to 25%.',
+        ),
       ),
-    ),
-  },
-  { description: 'How old pods are replaced with new ones.' },
-);
+      maxSurge: optional(
+        intOrPercent(
+          'The number or percentage of additional pods that may run during an update. Defaults to 25%.',
+        ),
+      ),
+    }),
+  ),
+});
 
 export const deploymentKind = defineKind<Deployment>({
   ...names.Deployment,
-  description,
-  schema: objectShape(
-    names.Deployment,
-    {
-      spec: closedObject({
-        replicas: withDefault(count('How many pods to keep running.'), 1),
-        selector: selectorShape,
-        template: podTemplateShape,
-        strategy: withDefault({ ...strategyShape, 'x-kubernetes-patch-strategy': 'retainKeys' }, {}),
-        minReadySeconds: optional(count('Seconds a new pod must be ready before it counts as available.')),
-        revisionHistoryLimit: withDefault(count('The number of old revisions to retain for rollback.'), 10),
-        progressDeadlineSeconds: withDefault(
-          count(
-            'The number of seconds without progress after which a rollout is reported as no longer progressing.',
-          ),
-          600,
+  schema: objectShape(names.Deployment, description, {
+    spec: closedObject({
+      replicas: withDefault(count('How many pods to keep running.'), 1),
+      selector: selectorShape,
+      template: podTemplateShape,
+      strategy: withDefault({ ...strategyShape, 'x-kubernetes-patch-strategy': 'retainKeys' }, {}),
+      minReadySeconds: optional(count('Seconds a new pod must be ready before it counts as available.')),
+      revisionHistoryLimit: withDefault(count('The number of old revisions to retain for rollback.'), 10),
+      progressDeadlineSeconds: withDefault(
+        count(
+          'The number of seconds without progress after which a rollout is reported as no longer progressing.',
         ),
-        paused: optional(
-          flag('If true, template changes are not rolled out until the Deployment is resumed.'),
-        ),
-      }),
-      status: withDefault(
-        closedObject({
-          ...availabilityFields,
-          updatedReplicas: optional(count('The number of pods that match the current template.')),
-          unavailableReplicas: optional(count('The number of desired pods that are not available.')),
-          collisionCount: optional(count('Accepted for Kubernetes compatibility; not used.')),
-          terminatingReplicas: optional(count('The number of terminating pods.')),
-          conditions: optional(conditionsOfWorkload),
-        }),
-        {},
+        600,
       ),
-    },
-    description,
-  ),
-  statusSubresource: true,
+      paused: optional(flag('If true, template changes are not rolled out until the Deployment is resumed.')),
+    }),
+    status: withDefault(
+      closedObject({
+        ...availabilityFields,
+        updatedReplicas: optional(count('The number of pods that match the current template.')),
+        unavailableReplicas: optional(count('The number of desired pods that are not available.')),
+        collisionCount: optional(count('Accepted for Kubernetes compatibility; not used.')),
+        terminatingReplicas: optional(count('The number of terminating pods.')),
+        conditions: optional(conditionsOfWorkload),
+      }),
+      {},
+    ),
+  }),
   scale: {
     specReplicas: ({ spec }) => spec.replicas,
     statusReplicas: ({ status }) => status.replicas ?? 0,

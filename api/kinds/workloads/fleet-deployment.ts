@@ -18,6 +18,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  describedObject,
   list,
   objectShape,
   oneOf,
@@ -66,17 +67,14 @@ const fleetFields = {
     60,
   ),
   service: optional(
-    closedObject(
+    describedObject(
+      'Creates a Service of the same name in each cluster, which selects the pods by spec.selector.matchLabels.',
       {
         type: withDefault(
           oneOf(['ClusterIP', 'NodePort', 'LoadBalancer'], 'How the Service is exposed.'),
           'ClusterIP',
         ),
         ports: serviceShape.properties.spec.properties.ports,
-      },
-      {
-        description:
-          'Creates a Service of the same name in each cluster, which selects the pods by spec.selector.matchLabels.',
       },
     ),
   ),
@@ -102,36 +100,30 @@ const clusterStatusShape = closedObject({
   ),
 });
 
-const statusShape = closedObject(
-  {
-    observedGeneration: optional(count('The metadata.generation that this status is based on.')),
-    availableReplicas: optional(count('The number of available pods in the reachable clusters.')),
-    updatedReplicas: optional(
-      count('The number of pods in the reachable clusters that match the current template.'),
+const statusShape = describedObject('The most recently observed state. Set by the controller.', {
+  observedGeneration: optional(count('The metadata.generation that this status is based on.')),
+  availableReplicas: optional(count('The number of available pods in the reachable clusters.')),
+  updatedReplicas: optional(
+    count('The number of pods in the reachable clusters that match the current template.'),
+  ),
+  stableTemplateHash: optional(
+    text('Identifies the first template, or the last one whose rollout completed.'),
+  ),
+  rollout: optional(
+    describedObject('The rollout in progress.', {
+      templateHash: text('Identifies the template that is being rolled out.'),
+      regions: list(text('The name of a region.'), 'The regions that the rollout has reached, in order.'),
+      healthySince: optional(time('Since when all of these regions have been up to date and available.')),
+    }),
+  ),
+  clusters: optional(
+    list(
+      clusterStatusShape,
+      'The state in each cluster, including removed clusters that still have objects.',
     ),
-    stableTemplateHash: optional(
-      text('Identifies the first template, or the last one whose rollout completed.'),
-    ),
-    rollout: optional(
-      closedObject(
-        {
-          templateHash: text('Identifies the template that is being rolled out.'),
-          regions: list(text('The name of a region.'), 'The regions that the rollout has reached, in order.'),
-          healthySince: optional(time('Since when all of these regions have been up to date and available.')),
-        },
-        { description: 'The rollout in progress.' },
-      ),
-    ),
-    clusters: optional(
-      list(
-        clusterStatusShape,
-        'The state in each cluster, including removed clusters that still have objects.',
-      ),
-    ),
-    conditions: optional(conditionsShape),
-  },
-  { description: 'The most recently observed state. Set by the controller.' },
-);
+  ),
+  conditions: optional(conditionsShape),
+});
 
 /** The fields that the Deployment in each cluster receives as they are. */
 const deploymentFields = [
@@ -155,24 +147,13 @@ const description =
 
 export const fleetDeploymentKind = defineKind<FleetDeployment>({
   ...names.FleetDeployment,
-  description,
-  schema: objectShape(
-    names.FleetDeployment,
-    {
-      spec: closedObject(
-        {
-          ...fleetFields,
-          ...Object.fromEntries(
-            deploymentFields.map((field) => [field, deploymentSpecShape.properties[field]!]),
-          ),
-        },
-        { description: 'The pods to run, and the clusters to run them in.' },
-      ),
-      status: withDefault(statusShape, {}),
-    },
-    description,
-  ),
-  statusSubresource: true,
+  schema: objectShape(names.FleetDeployment, description, {
+    spec: describedObject('The pods to run, and the clusters to run them in.', {
+      ...fleetFields,
+      ...Object.fromEntries(deploymentFields.map((field) => [field, deploymentSpecShape.properties[field]!])),
+    }),
+    status: withDefault(statusShape, {}),
+  }),
   scale: {
     specReplicas: ({ spec }) => spec.replicas,
     statusReplicas: ({ status }) => status.availableReplicas ?? 0,

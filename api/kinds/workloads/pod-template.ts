@@ -14,16 +14,16 @@ import { asTaskSpec } from '../pods/pod-spec.ts';
 import type { Pod, PodSpec } from '../pods/pod-types.ts';
 import { annotationCauses, annotationRules } from '../pods/validation/metadata-rules.ts';
 import { podSpecCauses } from '../pods/validation/spec-rules.ts';
-import { closedObject, labelSelectorShape, objectMetaShape, withDefault } from '../shapes.ts';
+import { describedObject, labelSelectorShape, objectMetaShape, withDefault } from '../shapes.ts';
 import type { TemplateSpec } from '../tasks/task-spec.ts';
 import { labels as labelRules, labelSelectorCauses } from '../value-rules.ts';
 
 const { spec: podSpecSchema } = (podSchema as TObject).properties as { spec: TSchema };
 
-export const podTemplateShape = closedObject(
-  { metadata: withDefault(objectMetaShape, {}), spec: podSpecSchema },
-  { description: 'The template from which pods are created.' },
-);
+export const podTemplateShape = describedObject('The template from which pods are created.', {
+  metadata: withDefault(objectMetaShape, {}),
+  spec: podSpecSchema,
+});
 
 export interface PodTemplate {
   metadata: Partial<Pod['metadata']>;

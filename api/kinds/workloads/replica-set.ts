@@ -37,16 +37,10 @@ const description = 'A ReplicaSet is a set of identical pods, usually one revisi
 
 export const replicaSetKind = defineKind<ReplicaSet>({
   ...names.ReplicaSet,
-  description,
-  schema: objectShape(
-    names.ReplicaSet,
-    {
-      spec: closedObject({ ...replicaFields, selector: selectorShape, template: podTemplateShape }),
-      status: replicaStatusShape,
-    },
-    description,
-  ),
-  statusSubresource: true,
+  schema: objectShape(names.ReplicaSet, description, {
+    spec: closedObject({ ...replicaFields, selector: selectorShape, template: podTemplateShape }),
+    status: replicaStatusShape,
+  }),
   scale: {
     ...replicaScale,
     selector: ({ spec }) => formatLabelSelector(spec.selector),

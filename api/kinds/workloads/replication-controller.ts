@@ -37,22 +37,16 @@ const description = 'A ReplicationController keeps a number of identical pods ru
 
 export const replicationControllerKind = defineKind<ReplicationController>({
   ...names.ReplicationController,
-  description,
-  schema: objectShape(
-    names.ReplicationController,
-    {
-      spec: closedObject({
-        ...replicaFields,
-        selector: optional(
-          atomic(stringMap("The labels that select the pods. Defaults to the template's labels.")),
-        ),
-        template: podTemplateShape,
-      }),
-      status: replicaStatusShape,
-    },
-    description,
-  ),
-  statusSubresource: true,
+  schema: objectShape(names.ReplicationController, description, {
+    spec: closedObject({
+      ...replicaFields,
+      selector: optional(
+        atomic(stringMap("The labels that select the pods. Defaults to the template's labels.")),
+      ),
+      template: podTemplateShape,
+    }),
+    status: replicaStatusShape,
+  }),
   scale: {
     ...replicaScale,
     selector: (controller) => formatLabelSelector(selectorOf(controller)),

@@ -91,74 +91,68 @@ const claimShape = closedObject({
 
 export const statefulSetKind = defineKind<StatefulSet>({
   ...names.StatefulSet,
-  description,
-  schema: objectShape(
-    names.StatefulSet,
-    {
-      spec: closedObject({
-        ...replicaFields,
-        selector: selectorShape,
-        template: podTemplateShape,
-        serviceName: optional(text('The headless Service under whose domain the pods get their DNS names.')),
-        podManagementPolicy: withDefault(
-          oneOf(
-            ['OrderedReady', 'Parallel'],
-            'With OrderedReady, pods start one at a time from the lowest ordinal and terminate from the highest. With Parallel, they do not wait for each other.',
-          ),
-          'OrderedReady',
+  schema: objectShape(names.StatefulSet, description, {
+    spec: closedObject({
+      ...replicaFields,
+      selector: selectorShape,
+      template: podTemplateShape,
+      serviceName: optional(text('The headless Service under whose domain the pods get their DNS names.')),
+      podManagementPolicy: withDefault(
+        oneOf(
+          ['OrderedReady', 'Parallel'],
+          'With OrderedReady, pods start one at a time from the lowest ordinal and terminate from the highest. With Parallel, they do not wait for each other.',
         ),
-        volumeClaimTemplates: optional(
-          list(
-            claimShape,
-            'Templates for the PersistentVolumeClaims of each pod. The claims are named <template name>-<pod name> and are retained when the pod is replaced.',
-          ),
+        'OrderedReady',
+      ),
+      volumeClaimTemplates: optional(
+        list(
+          claimShape,
+          'Templates for the PersistentVolumeClaims of each pod. The claims are named <template name>-<pod name> and are retained when the pod is replaced.',
         ),
-        persistentVolumeClaimRetentionPolicy: withDefault(closedObject(claimRetentionFields), {}),
-        updateStrategy: withDefault(
-          closedObject({
-            type: withComputedDefault(updateTypeShape),
-            rollingUpdate: optional(
-              closedObject({
-                partition: optional(
-                  count('Pods with an ordinal below this value are not updated. Defaults to 0.'),
-                ),
-                maxUnavailable: optional(
-                  intOrPercent(
-                    'The number or percentage of pods that may be unavailable during an update. Defaults to 1.',
-                  ),
-                ),
-              }),
-            ),
-          }),
-          {},
-        ),
-        ordinals: optional(
-          closedObject({ start: optional(count('The ordinal of the first pod. Defaults to 0.')) }),
-        ),
-        revisionHistoryLimit: withDefault(
-          count('The number of old revisions to retain for rollback. If negative, all are retained.', {
-            minimum: -(2 ** 31),
-          }),
-          10,
-        ),
-      }),
-      status: withDefault(
+      ),
+      persistentVolumeClaimRetentionPolicy: withDefault(closedObject(claimRetentionFields), {}),
+      updateStrategy: withDefault(
         closedObject({
-          ...availabilityFields,
-          replicas: withDefault(availabilityFields.replicas, 0),
-          currentReplicas: optional(count('The number of pods at currentRevision.')),
-          updatedReplicas: optional(count('The number of pods at updateRevision.')),
-          currentRevision: optional(text('The ControllerRevision that pods are being updated from.')),
-          updateRevision: optional(text('The ControllerRevision that pods are being updated to.')),
-          collisionCount: optional(count('The number of name collisions between revisions.')),
-          conditions: optional(conditionsOfWorkload),
+          type: withComputedDefault(updateTypeShape),
+          rollingUpdate: optional(
+            closedObject({
+              partition: optional(
+                count('Pods with an ordinal below this value are not updated. Defaults to 0.'),
+              ),
+              maxUnavailable: optional(
+                intOrPercent(
+                  'The number or percentage of pods that may be unavailable during an update. Defaults to 1.',
+                ),
+              ),
+            }),
+          ),
         }),
         {},
       ),
-    },
-    description,
-  ),
-  statusSubresource: true,
+      ordinals: optional(
+        closedObject({ start: optional(count('The ordinal of the first pod. Defaults to 0.')) }),
+      ),
+      revisionHistoryLimit: withDefault(
+        count('The number of old revisions to retain for rollback. If negative, all are retained.', {
+          minimum: -(2 ** 31),
+        }),
+        10,
+      ),
+    }),
+    status: withDefault(
+      closedObject({
+        ...availabilityFields,
+        replicas: withDefault(availabilityFields.replicas, 0),
+        currentReplicas: optional(count('The number of pods at currentRevision.')),
+        updatedReplicas: optional(count('The number of pods at updateRevision.')),
+        currentRevision: optional(text('The ControllerRevision that pods are being updated from.')),
+        updateRevision: optional(text('The ControllerRevision that pods are being updated to.')),
+        collisionCount: optional(count('The number of name collisions between revisions.')),
+        conditions: optional(conditionsOfWorkload),
+      }),
+      {},
+    ),
+  }),
   scale: {
     ...replicaScale,
     selector: ({ spec }) => formatLabelSelector(spec.selector),

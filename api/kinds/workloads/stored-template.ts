@@ -18,9 +18,7 @@ const description = 'A PodTemplate stores a pod template for other programs to r
 
 export const podTemplateKind = defineKind<StoredTemplate>({
   ...names.PodTemplate,
-  description,
-  schema: objectShape(names.PodTemplate, { template: podTemplateShape }, description),
-  statusSubresource: false,
+  schema: objectShape(names.PodTemplate, description, { template: podTemplateShape }),
   columns: [
     nameColumn,
     ...containerColumns<StoredTemplate>(({ template }) => template, 0),

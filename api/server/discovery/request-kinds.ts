@@ -22,7 +22,7 @@ function published(
 ): PublishedKind {
   const [description, fields] = requestFields[given.kind]!;
   const kindNames = { namespaced: false, singular: '', shortNames: [], categories: [], ...given };
-  return { ...kindNames, verbs, schema: objectShape(kindNames, allOptional(fields), description) };
+  return { ...kindNames, verbs, schema: objectShape(kindNames, description, allOptional(fields)) };
 }
 
 const binding = { group: '', version: 'v1', kind: 'Binding' };

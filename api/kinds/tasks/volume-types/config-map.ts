@@ -1,15 +1,13 @@
 /** The `configMap` volume type: the keys of a ConfigMap as files. */
+
 import { defineVolumeType } from './volume-type.ts';
 
 export const configMap = defineVolumeType({
   inline: {
-    schema: ({ closedObject, projectionFields, text }) =>
-      closedObject(
+    schema: ({ describedObject, projectionFields, text }) =>
+      describedObject(
+        'A read-only volume with a file for each key of a ConfigMap. The files are updated when the ConfigMap changes.',
         { name: text('The name of the ConfigMap.'), ...projectionFields },
-        {
-          description:
-            'A read-only volume with a file for each key of a ConfigMap. The files are updated when the ConfigMap changes.',
-        },
       ),
     protobuf: {
       field: 19,

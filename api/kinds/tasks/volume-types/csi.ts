@@ -7,24 +7,22 @@ import { defineVolumeType, type SourceSpec } from './volume-type.ts';
 
 export const csi = defineVolumeType({
   inline: {
-    schema: ({ atomicObject, closedObject, flag, optional, stringMap, text }) =>
-      closedObject(
-        {
-          driver: text(
-            'The name of the driver. Its CSIDriver object must list Ephemeral in volumeLifecycleModes.',
+    schema: ({ atomic, describedObject, flag, optional, stringMap, text }) =>
+      describedObject('A volume that a CSI driver provides for the life of the task.', {
+        driver: text(
+          'The name of the driver. Its CSIDriver object must list Ephemeral in volumeLifecycleModes.',
+        ),
+        readOnly: optional(flag('If true, the volume is read-only in all containers.')),
+        fsType: optional(text('The type of file system to mount, such as ext4.')),
+        volumeAttributes: optional(stringMap('Settings that the agent passes to the driver.')),
+        nodePublishSecretRef: optional(
+          atomic(
+            describedObject('A Secret whose data the agent passes to the driver.', {
+              name: text('The name of a Secret in the same namespace.'),
+            }),
           ),
-          readOnly: optional(flag('If true, the volume is read-only in all containers.')),
-          fsType: optional(text('The type of file system to mount, such as ext4.')),
-          volumeAttributes: optional(stringMap('Settings that the agent passes to the driver.')),
-          nodePublishSecretRef: optional(
-            atomicObject(
-              { name: text('The name of a Secret in the same namespace.') },
-              { description: 'A Secret whose data the agent passes to the driver.' },
-            ),
-          ),
-        },
-        { description: 'A volume that a CSI driver provides for the life of the task.' },
-      ),
+        ),
+      }),
     protobuf: {
       field: 28,
       messages: [
@@ -43,29 +41,28 @@ export const csi = defineVolumeType({
     listedAs: ({ driver }) => csiVolumeType(driver),
   },
   persistent: {
-    schema: ({ atomicObject, closedObject, flag, optional, stringMap, text }) => {
+    schema: ({ atomic, describedObject, flag, optional, stringMap, text }) => {
       const secret = (call: string) =>
         optional(
-          atomicObject(
-            { name: text('The name of the Secret.'), namespace: text('The namespace of the Secret.') },
-            { description: `A Secret whose data the driver gets in ${call}.` },
+          atomic(
+            describedObject(`A Secret whose data the driver gets in ${call}.`, {
+              name: text('The name of the Secret.'),
+              namespace: text('The namespace of the Secret.'),
+            }),
           ),
         );
-      return closedObject(
-        {
-          driver: text('The name of the driver.'),
-          volumeHandle: text("The driver's ID of the volume.", { minLength: 1 }),
-          readOnly: optional(flag('If true, the volume is read-only in all containers.')),
-          fsType: optional(text('The type of file system to mount, such as ext4.')),
-          volumeAttributes: optional(stringMap('Settings that the agent passes to the driver.')),
-          controllerPublishSecretRef: secret('ControllerPublishVolume'),
-          controllerExpandSecretRef: secret('ControllerExpandVolume'),
-          nodeStageSecretRef: secret('NodeStageVolume'),
-          nodePublishSecretRef: secret('NodePublishVolume'),
-          nodeExpandSecretRef: secret('NodeExpandVolume'),
-        },
-        { description: 'A volume of a CSI driver.' },
-      );
+      return describedObject('A volume of a CSI driver.', {
+        driver: text('The name of the driver.'),
+        volumeHandle: text("The driver's ID of the volume.", { minLength: 1 }),
+        readOnly: optional(flag('If true, the volume is read-only in all containers.')),
+        fsType: optional(text('The type of file system to mount, such as ext4.')),
+        volumeAttributes: optional(stringMap('Settings that the agent passes to the driver.')),
+        controllerPublishSecretRef: secret('ControllerPublishVolume'),
+        controllerExpandSecretRef: secret('ControllerExpandVolume'),
+        nodeStageSecretRef: secret('NodeStageVolume'),
+        nodePublishSecretRef: secret('NodePublishVolume'),
+        nodeExpandSecretRef: secret('NodeExpandVolume'),
+      });
     },
     protobuf: {
       field: 22,

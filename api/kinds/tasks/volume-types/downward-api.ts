@@ -1,15 +1,13 @@
 /** The `downwardAPI` volume type: fields and resources of the task as files. */
+
 import { defineVolumeType } from './volume-type.ts';
 
 export const downwardAPI = defineVolumeType({
   inline: {
-    schema: ({ closedObject, downwardItemsShape, modeField, optional }) =>
-      closedObject(
+    schema: ({ describedObject, downwardItemsShape, modeField, optional }) =>
+      describedObject(
+        'A read-only volume that exposes fields and resources of the task as files. The files are updated when the task changes.',
         { items: optional(downwardItemsShape), ...modeField },
-        {
-          description:
-            'A read-only volume that exposes fields and resources of the task as files. The files are updated when the task changes.',
-        },
       ),
     protobuf: {
       field: 16,

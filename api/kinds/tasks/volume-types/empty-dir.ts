@@ -5,8 +5,9 @@ import { defineVolumeType } from './volume-type.ts';
 
 export const emptyDir = defineVolumeType({
   inline: {
-    schema: ({ closedObject, oneOf, optional, quantity }) =>
-      closedObject(
+    schema: ({ describedObject, oneOf, optional, quantity }) =>
+      describedObject(
+        'A temporary directory that is initially empty and exists for as long as the task does on its node.',
         {
           medium: optional(
             oneOf(
@@ -19,10 +20,6 @@ export const emptyDir = defineVolumeType({
               'The maximum size of the volume. If a disk-backed volume grows beyond this size, the task is evicted. 0 means no limit.',
             ),
           ),
-        },
-        {
-          description:
-            'A temporary directory that is initially empty and exists for as long as the task does on its node.',
         },
       ),
     protobuf: { field: 2, messages: ['EmptyDirVolumeSource: 1 medium, 2 sizeLimit quantity'] },

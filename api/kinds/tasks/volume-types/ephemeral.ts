@@ -7,17 +7,14 @@ const allowedMetadata = ['labels', 'annotations', 'creationTimestamp'];
 
 export const ephemeral = defineVolumeType({
   inline: {
-    schema: ({ claimSpecShape, closedObject, objectMetaShape, optional }) =>
-      closedObject(
+    schema: ({ claimSpecShape, describedObject, objectMetaShape, optional }) =>
+      describedObject(
+        'A volume from a PersistentVolumeClaim that is created for the task and deleted with it.',
         {
-          volumeClaimTemplate: closedObject(
+          volumeClaimTemplate: describedObject(
+            'The labels, annotations and spec of the claim, which is named <task>-<volume>.',
             { metadata: optional(objectMetaShape), spec: claimSpecShape },
-            { description: 'The labels, annotations and spec of the claim, which is named <task>-<volume>.' },
           ),
-        },
-        {
-          description:
-            'A volume from a PersistentVolumeClaim that is created for the task and deleted with it.',
         },
       ),
     protobuf: {

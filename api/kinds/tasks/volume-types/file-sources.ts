@@ -3,7 +3,16 @@ import type { Static, TObject } from 'typebox';
 import type { Cause } from '../../../meta/api-error.ts';
 import { configKeyError, dnsSubdomainError, isRelativePath } from '../../../meta/names.ts';
 import { requiredValue } from '../../causes.ts';
-import { closedObject, count, flag, list, optional, text, withDefault } from '../../shapes.ts';
+import {
+  closedObject,
+  count,
+  describedObject,
+  flag,
+  list,
+  optional,
+  text,
+  withDefault,
+} from '../../shapes.ts';
 import { certificateFiles, credentialFields } from '../projected-credentials.ts';
 import { type DownwardItem, downwardItemsShape, validateDownwardItems } from '../task-downward.ts';
 
@@ -33,20 +42,20 @@ export const projectionFields = { ...itemsField, ...modeField, ...optionalField 
 
 const projectedObject = (description: string) =>
   optional(
-    closedObject(
-      { name: text('The name of the ConfigMap or Secret.'), ...itemsField, ...optionalField },
-      { description },
-    ),
+    describedObject(description, {
+      name: text('The name of the ConfigMap or Secret.'),
+      ...itemsField,
+      ...optionalField,
+    }),
   );
 
 export const projectedSourceShape = closedObject({
   configMap: projectedObject('Projects the keys of a ConfigMap as files.'),
   secret: projectedObject('Projects the keys of a Secret as files.'),
   downwardAPI: optional(
-    closedObject(
-      { items: optional(downwardItemsShape) },
-      { description: 'Projects fields and resources of the task as files (the downward API).' },
-    ),
+    describedObject('Projects fields and resources of the task as files (the downward API).', {
+      items: optional(downwardItemsShape),
+    }),
   ),
   ...credentialFields,
 });

@@ -19,21 +19,18 @@ const messages = ['HostPathVolumeSource: 1 path+, 2 type text*'] as const;
 
 export const hostPath = defineVolumeType({
   inline: {
-    schema: ({ closedObject, oneOf, optional, text }) =>
-      closedObject(
-        {
-          path: text(
-            "The absolute path on the node. The namespace must have the Pod Security level privileged. The node agent's --allow-host-path flag can restrict the path.",
+    schema: ({ describedObject, oneOf, optional, text }) =>
+      describedObject("A file or directory from the node's filesystem.", {
+        path: text(
+          "The absolute path on the node. The namespace must have the Pod Security level privileged. The node agent's --allow-host-path flag can restrict the path.",
+        ),
+        type: optional(
+          oneOf(
+            hostPathTypes,
+            'The type of file that must exist at the path. DirectoryOrCreate and FileOrCreate create an empty one if it is missing, provided that the node allows tasks to write there. Without a type, a missing path is created as a directory.',
           ),
-          type: optional(
-            oneOf(
-              hostPathTypes,
-              'The type of file that must exist at the path. DirectoryOrCreate and FileOrCreate create an empty one if it is missing, provided that the node allows tasks to write there. Without a type, a missing path is created as a directory.',
-            ),
-          ),
-        },
-        { description: "A file or directory from the node's filesystem." },
-      ),
+        ),
+      }),
     protobuf: { field: 1, messages },
     validate: ({ path }, field) =>
       causeIf(
@@ -51,8 +48,9 @@ export const hostPath = defineVolumeType({
     needsNodeSupport: false,
   },
   persistent: {
-    schema: ({ closedObject, oneOf, text, withDefault }) =>
-      closedObject(
+    schema: ({ describedObject, oneOf, text, withDefault }) =>
+      describedObject(
+        'A path on the node. Tasks can mount it on the nodes that nodeAffinity selects, if those nodes allow the path.',
         {
           path: text('The absolute path on the node.'),
           type: withDefault(
@@ -62,10 +60,6 @@ export const hostPath = defineVolumeType({
             ),
             '',
           ),
-        },
-        {
-          description:
-            'A path on the node. Tasks can mount it on the nodes that nodeAffinity selects, if those nodes allow the path.',
         },
       ),
     protobuf: { field: 3, messages },

@@ -6,15 +6,12 @@ import { defineVolumeType, immutableCauses } from './volume-type.ts';
 
 const messages = ['NFSVolumeSource: 1 server+, 2 path+, 3 readOnly flag?'] as const;
 
-const nfsShape = ({ closedObject, flag, optional, text }: SchemaParts, description: string) =>
-  closedObject(
-    {
-      server: text('The host name or IP address of the NFS server. The node resolves the name.'),
-      path: text('The path that the server exports.'),
-      readOnly: optional(flag('If true, the volume is read-only in all containers.')),
-    },
-    { description },
-  );
+const nfsShape = ({ describedObject, flag, optional, text }: SchemaParts, description: string) =>
+  describedObject(description, {
+    server: text('The host name or IP address of the NFS server. The node resolves the name.'),
+    path: text('The path that the server exports.'),
+    readOnly: optional(flag('If true, the volume is read-only in all containers.')),
+  });
 
 export const nfs = defineVolumeType({
   inline: {

@@ -4,15 +4,12 @@ import { defineVolumeType } from './volume-type.ts';
 
 export const persistentVolumeClaim = defineVolumeType({
   inline: {
-    schema: ({ closedObject, flag, optional, text }) =>
-      closedObject(
+    schema: ({ describedObject, flag, optional, text }) =>
+      describedObject(
+        'A persistent volume that outlives the task. The task is scheduled on a node that has the volume.',
         {
           claimName: text('The name of a PersistentVolumeClaim in the same namespace.'),
           readOnly: optional(flag('If true, the volume is read-only in all containers.')),
-        },
-        {
-          description:
-            'A persistent volume that outlives the task. The task is scheduled on a node that has the volume.',
         },
       ),
     protobuf: { field: 10, messages: ['PersistentVolumeClaimVolumeSource: 1 claimName+, 2 readOnly flag?'] },

@@ -4,8 +4,9 @@ import { defineVolumeType } from './volume-type.ts';
 
 export const persistentVolume = defineVolumeType({
   inline: {
-    schema: ({ closedObject, flag, optional, text }) =>
-      closedObject(
+    schema: ({ describedObject, flag, optional, text }) =>
+      describedObject(
+        'A PersistentVolume of any namespace, mounted without its claim. Gantry uses this to copy and back up volumes. Only tasks in kube-system may use it.',
         {
           name: text("The name of a PersistentVolume that the task's node can mount."),
           readOnly: optional(flag('If true, the volume is read-only in all containers.')),
@@ -14,10 +15,6 @@ export const persistentVolume = defineVolumeType({
               'If true, the task gets a read-only view of the files as they were at one moment. The agent briefly pauses the tasks that write to the volume. A volume that is not on the disk of one node has no such view, and the task sees its current files.',
             ),
           ),
-        },
-        {
-          description:
-            'A PersistentVolume of any namespace, mounted without its claim. Gantry uses this to copy and back up volumes. Only tasks in kube-system may use it.',
         },
       ),
     protobuf: false,

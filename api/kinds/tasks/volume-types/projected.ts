@@ -1,23 +1,21 @@
 /** The `projected` volume type: the files of several sources in one directory. */
+
 import { defineVolumeType } from './volume-type.ts';
 
 export const projected = defineVolumeType({
   inline: {
-    schema: ({ closedObject, list, modeField, projectedSourceShape, withDefault }) =>
-      closedObject(
-        {
-          sources: withDefault(
-            list(
-              projectedSourceShape,
-              'The sources to project. If several write the same path, the last one wins.',
-              { maxItems: 100 },
-            ),
-            [],
+    schema: ({ describedObject, list, modeField, projectedSourceShape, withDefault }) =>
+      describedObject('A read-only volume that combines several sources in one directory.', {
+        sources: withDefault(
+          list(
+            projectedSourceShape,
+            'The sources to project. If several write the same path, the last one wins.',
+            { maxItems: 100 },
           ),
-          ...modeField,
-        },
-        { description: 'A read-only volume that combines several sources in one directory.' },
-      ),
+          [],
+        ),
+        ...modeField,
+      }),
     protobuf: {
       field: 26,
       messages: ['ProjectedVolumeSource: 1 sources+ VolumeProjection[], 2 defaultMode number'],

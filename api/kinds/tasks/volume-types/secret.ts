@@ -1,15 +1,13 @@
 /** The `secret` volume type: the keys of a Secret as files. */
+
 import { defineVolumeType } from './volume-type.ts';
 
 export const secret = defineVolumeType({
   inline: {
-    schema: ({ closedObject, projectionFields, text }) =>
-      closedObject(
+    schema: ({ describedObject, projectionFields, text }) =>
+      describedObject(
+        'A read-only, memory-backed volume with a file for each key of a Secret. The files are updated when the Secret changes.',
         { secretName: text('The name of the Secret.'), ...projectionFields },
-        {
-          description:
-            'A read-only, memory-backed volume with a file for each key of a Secret. The files are updated when the Secret changes.',
-        },
       ),
     protobuf: {
       field: 6,

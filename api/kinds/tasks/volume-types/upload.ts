@@ -4,13 +4,10 @@ import { defineVolumeType } from './volume-type.ts';
 
 export const upload = defineVolumeType({
   inline: {
-    schema: ({ closedObject, text }) =>
-      closedObject(
+    schema: ({ describedObject, text }) =>
+      describedObject(
+        'A temporary directory like an emptyDir, which initially holds the files of an Upload. Each task has its own copy. gantry run uses this volume for the working directory.',
         { name: text('The name of an Upload in the same namespace.') },
-        {
-          description:
-            'A temporary directory like an emptyDir, which initially holds the files of an Upload. Each task has its own copy. gantry run uses this volume for the working directory.',
-        },
       ),
     protobuf: false,
     validate: ({ name }, path) => objectNameCauses(name, `${path}.name`),
