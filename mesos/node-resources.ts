@@ -17,6 +17,7 @@ import { isConditionTrue } from '../api/meta/conditions.ts';
 import { keyOf } from '../api/meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../api/meta/quantity.ts';
 import type { Range } from '../client/mesos/messages.ts';
+import { getOrCreate } from '../lib/maps.ts';
 import { withoutPorts } from './port-ranges.ts';
 
 /**
@@ -74,13 +75,11 @@ interface Need {
 const needs = new WeakMap<Task['spec'], Need>();
 
 function needOf(task: Task): Need {
-  let need = needs.get(task.spec);
-  if (!need) {
+  return getOrCreate(needs, task.spec, () => {
     // Keep only the number of each host port, because Mesos port resources cannot specify a host IP.
     const ports = taskHostPorts(task.spec).map((key) => Number(withoutAddress(key).split('/')[1]));
-    needs.set(task.spec, (need = { room: accountedRequests(task), ports }));
-  }
-  return need;
+    return { room: accountedRequests(task), ports };
+  });
 }
 
 /**

@@ -22,6 +22,7 @@
  */
 import type { Clock } from '../lib/clock.ts';
 import { exponentialDelayMs } from '../lib/loop.ts';
+import { deleteFromGroup, getOrCreate } from '../lib/maps.ts';
 import type { ClusterEvent } from './core/plugin.ts';
 import type { QueueSort } from './core/profile.ts';
 import type { SchedulingTask } from './core/snapshot/scheduling-task.ts';
@@ -169,8 +170,7 @@ export class SchedulingQueue {
     this.#tasks.set(task.key, queued);
     this.#toActive(queued);
     if (!task.gang || task.job === undefined) return;
-    const members = this.#gangs.get(task.job) ?? new Set();
-    this.#gangs.set(task.job, members.add(queued));
+    getOrCreate(this.#gangs, task.job, () => new Set()).add(queued);
   }
 
   remove(key: string): void {
@@ -182,9 +182,7 @@ export class SchedulingQueue {
     this.#tasks.delete(key);
     if (isOnItsWay) this.wakeEquivalent(queued);
     const { job = '' } = queued.task;
-    const members = this.#gangs.get(job);
-    members?.delete(queued);
-    if (members?.size === 0) this.#gangs.delete(job);
+    deleteFromGroup(this.#gangs, job, queued);
   }
 
   /**
@@ -233,8 +231,7 @@ export class SchedulingQueue {
     // change may affect the other tasks with the old key. Retry them all, so that they are regrouped too.
     if (queued.parkedAs !== undefined && queued.parkedAs !== key)
       this.#wakeClass(queued.parkedAs, Number.POSITIVE_INFINITY);
-    const parked = this.#parked.get(key) ?? { filters: new Set(), tasks: new Set() };
-    this.#parked.set(key, parked);
+    const parked = getOrCreate(this.#parked, key, () => ({ filters: new Set(), tasks: new Set() }));
     parked.tasks.add(queued);
     for (const filter of filters) parked.filters.add(filter);
     queued.parkedAs = key;

@@ -10,6 +10,7 @@
  * the user wrote: decimal, binary or exponent.
  */
 
+import { mapValues } from '../../lib/maps.ts';
 import { Memo } from '../../lib/memo.ts';
 import { ApiError } from './api-error.ts';
 
@@ -260,7 +261,5 @@ export function resourceList(amounts: ResourceAmounts): ResourceList {
 
 /** Unlike `resourceList`, keeps amounts of zero or less. */
 export function formatAmounts(amounts: ResourceAmounts): ResourceList {
-  return Object.fromEntries(
-    Object.entries(amounts).map(([name, amount]) => [name, formatAmount(name, amount)]),
-  );
+  return mapValues(amounts, (amount, name) => formatAmount(name, amount));
 }

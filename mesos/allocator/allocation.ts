@@ -6,6 +6,7 @@
  */
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
+import { mapValues } from '../../lib/maps.ts';
 import { type Random, shuffled } from '../../lib/random.ts';
 import {
   isRoleOrSubrole,
@@ -272,7 +273,5 @@ class Allocation {
 
 /** Subtracts `part` from `all` for each resource, with a minimum of zero. */
 function subtractAmounts(all: ResourceAmounts, part: ResourceAmounts = {}): ResourceAmounts {
-  return Object.fromEntries(
-    Object.entries(all).map(([name, amount]) => [name, Math.max(0, amount - (part[name] ?? 0))]),
-  );
+  return mapValues(all, (amount, name) => Math.max(0, amount - (part[name] ?? 0)));
 }

@@ -9,6 +9,7 @@
 
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { getOrCreate, mapValues } from '../../lib/maps.ts';
 import type { Random } from '../../lib/random.ts';
 import { allocate } from './allocation.ts';
 import { FrameworkView, NodeView } from './cluster-view.ts';
@@ -78,8 +79,7 @@ export class Allocator {
 
   /** Adds or updates a framework. Rescinds its offers for roles that it no longer has. */
   setFramework(id: string, terms: FrameworkOfferOptions): void {
-    const view = this.#frameworks.get(id) ?? new FrameworkView();
-    this.#frameworks.set(id, view);
+    const view = getOrCreate(this.#frameworks, id, () => new FrameworkView());
     view.change(terms);
     view.demandSequence = this.#demandChanges.add();
     for (const offer of view.offers) if (!view.roles.has(offer.role)) this.#rescind(offer);
@@ -212,7 +212,5 @@ export class Allocator {
 
 /** Returns the smaller of the two amounts for each resource in `amounts`. */
 function smallerAmounts(amounts: ResourceAmounts, others: ResourceAmounts): ResourceAmounts {
-  return Object.fromEntries(
-    Object.entries(amounts).map(([name, amount]) => [name, Math.min(amount, others[name] ?? 0)]),
-  );
+  return mapValues(amounts, (amount, name) => Math.min(amount, others[name] ?? 0));
 }

@@ -11,6 +11,7 @@
 
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { covers, type OfferedResources } from './offered-resources.ts';
 
 interface DeclineFilter {
@@ -90,10 +91,8 @@ export class DeclineFilters {
    * reuse it to check many nodes.
    */
   of(framework: string, role: string): ByNode {
-    const roles = this.#all.get(framework) ?? new Map<string, ByNode>();
-    const nodes: ByNode = roles.get(role) ?? new Map();
-    this.#all.set(framework, roles.set(role, nodes));
-    return nodes;
+    const roles = getOrCreate(this.#all, framework, () => new Map());
+    return getOrCreate(roles, role, () => new Map());
   }
 
   /**

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type HttpReply, type HttpServer, httpServer, listenOn } from '../../client/transport/http-server.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { mapValues } from '../../lib/maps.ts';
 import { type Connection, MesosHttpError, type MesosRequest, type MesosResponse } from './response.ts';
 
 export interface ServerOptions {
@@ -90,9 +91,7 @@ function serve(server: HttpServer, { admit, admitConnection, handle }: ServerOpt
 }
 
 function headersOf({ headers }: IncomingMessage): MesosRequest['headers'] {
-  return Object.fromEntries(
-    Object.entries(headers).map(([name, value]) => [name, [value].flat().join(', ')]),
-  );
+  return mapValues(headers, (value) => [value].flat().join(', '));
 }
 
 function refusalOf(error: unknown): MesosHttpError | undefined {

@@ -8,6 +8,7 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { originOf } from '../tasks/origin.ts';
 import { Batches } from './batches.ts';
 
@@ -81,9 +82,7 @@ export class Acknowledgements {
 
   #setOf(task: Task): Set<string> {
     const uid = task.metadata.uid ?? '';
-    const known = this.#written.get(uid) ?? new Set(acknowledgedIn(task));
-    this.#written.set(uid, known);
-    return known;
+    return getOrCreate(this.#written, uid, () => new Set(acknowledgedIn(task)));
   }
 
   #writeOf(task: Task): Write {

@@ -10,6 +10,7 @@ import type { Change } from '../../client/informer.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { originOf } from '../tasks/origin.ts';
 import { Acknowledgements, acknowledgedIn } from './acknowledged.ts';
 import type { ClusterCache } from './cluster-cache.ts';
@@ -133,11 +134,9 @@ export class Updates {
   }
 
   #add(framework: string, status: TaskStatus): void {
-    const streams = this.#streams.get(framework) ?? new Map<string, UpdateStream>();
-    this.#streams.set(framework, streams);
+    const streams = getOrCreate(this.#streams, framework, () => new Map());
     const taskId = status.task_id.value;
-    const stream = streams.get(taskId) ?? { waiting: [], dueMs: 0, pauseMs: retry.baseMs };
-    streams.set(taskId, stream);
+    const stream = getOrCreate(streams, taskId, () => ({ waiting: [], dueMs: 0, pauseMs: retry.baseMs }));
     if (status.uuid === (stream.waiting.at(-1)?.uuid ?? stream.acknowledgedUuid)) return;
     stream.waiting.push(status);
     const session = this.#options.sessionOf(framework);

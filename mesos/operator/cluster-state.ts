@@ -7,6 +7,7 @@ import type { Framework, Node, Queue, Task } from '../../api/kinds/resources.ts'
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts, sumAmounts } from '../../api/meta/quantity.ts';
 import type { Range, TaskStatus } from '../../client/mesos/messages.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import type { OfferedResources } from '../allocator/offered-resources.ts';
 import { reportsOf } from '../master/task-reports.ts';
 import { addressOf } from '../node-message.ts';
@@ -137,9 +138,7 @@ export function tasksOf(object: Task): TaskState[] {
 function rolesOf(frameworks: readonly FrameworkState[], queues: readonly Queue[]): RoleState[] {
   const roles = new Map<string, RoleState>();
   const roleOf = (name: string): RoleState => {
-    const known = roles.get(name) ?? { name, queue: undefined, frameworks: [], used: {} };
-    roles.set(name, known);
-    return known;
+    return getOrCreate(roles, name, () => ({ name, queue: undefined, frameworks: [], used: {} }));
   };
   roleOf(defaultMesosRole);
   for (const queue of queues) roleOf(queue.metadata.name).queue = queue;

@@ -11,6 +11,7 @@ import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts, resourceList } from '../../api/meta/quantity.ts';
 import type { Draft } from '../../client/client.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import { covers } from '../allocator/offered-resources.ts';
 import { sanitizeName } from '../object-names.ts';
@@ -80,9 +81,7 @@ export function storedReservationOf({
 }: Reservation): StoredReservation | undefined {
   const text = annotations?.[mesosReservedAnnotation];
   if (!annotations || text === undefined) return undefined;
-  const kept = known.get(annotations) ?? (JSON.parse(text) as StoredReservation);
-  known.set(annotations, kept);
-  return kept;
+  return getOrCreate(known, annotations, () => JSON.parse(text) as StoredReservation);
 }
 
 /**

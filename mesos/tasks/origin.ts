@@ -1,6 +1,7 @@
 /** The task annotation that stores the Mesos launch details needed for later status updates. */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Labels, TaskInfo } from '../../client/mesos/messages.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 
 /** Annotation on Task, set by the Mesos master. The launch details that later status updates need, as JSON. */
 export const originAnnotation = 'gantry.dev/mesos';
@@ -59,7 +60,5 @@ export function originOf({
 }): Origin | undefined {
   const text = annotations?.[originAnnotation];
   if (!annotations || text === undefined) return undefined;
-  const origin = origins.get(annotations) ?? (JSON.parse(text) as Origin);
-  origins.set(annotations, origin);
-  return origin;
+  return getOrCreate(origins, annotations, () => JSON.parse(text) as Origin);
 }

@@ -8,6 +8,7 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
+import { deleteFromGroup, getOrCreate } from '../../lib/maps.ts';
 import { observe } from '../cluster-objects.ts';
 import { ClusterState } from '../cluster-state.ts';
 import { type NodeFacts, nodeFacts } from '../core/snapshot/node-facts.ts';
@@ -66,8 +67,7 @@ export class ClusterCopy {
     this.#forget(uid);
     this.state.setTask(task);
     if (nodeName === undefined || isTerminal(task.status.phase)) return;
-    const there = this.#tasks.get(nodeName) ?? new Map<string, Task>();
-    this.#tasks.set(nodeName, there.set(uid, task));
+    getOrCreate(this.#tasks, nodeName, () => new Map()).set(uid, task);
     this.#nodeOf.set(uid, nodeName);
   }
 
@@ -75,9 +75,7 @@ export class ClusterCopy {
     const node = this.#nodeOf.get(uid);
     if (node === undefined) return;
     this.#nodeOf.delete(uid);
-    const there = this.#tasks.get(node);
-    there?.delete(uid);
-    if (there?.size === 0) this.#tasks.delete(node);
+    deleteFromGroup(this.#tasks, node, uid);
   }
 
   facts(node: string): NodeFacts | undefined {
@@ -111,7 +109,5 @@ const requests = new WeakMap<Task, ResourceAmounts>();
 
 /** Returns the task's resource requests, cached per task object. */
 function requestsOf(task: Task): ResourceAmounts {
-  let known = requests.get(task);
-  if (!known) requests.set(task, (known = taskRequests(task.spec)));
-  return known;
+  return getOrCreate(requests, task, () => taskRequests(task.spec));
 }

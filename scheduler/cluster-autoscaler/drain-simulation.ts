@@ -7,6 +7,7 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { affectsClusterAutoscaling, effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
 import { bytesOf, nodeThatHolds } from '../../api/kinds/storage/local-volume.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import { isTied } from '../core/class-index.ts';
 import { diskResource } from '../core/plugins/volume-binding.ts';
@@ -146,9 +147,7 @@ const forms = new WeakMap<Task, SchedulingTask>();
  * can schedule it again. The result is cached per Task object.
  */
 function asUnboundTask(task: Task): SchedulingTask {
-  let known = forms.get(task);
-  if (!known) forms.set(task, (known = schedulingTask(unbound(task))));
-  return known;
+  return getOrCreate(forms, task, () => schedulingTask(unbound(task)));
 }
 
 /**

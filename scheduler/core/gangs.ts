@@ -2,6 +2,7 @@
  * Tracks the gang members of each job that are bound, have succeeded, or are assumed (scheduled, but not yet
  * confirmed by the API server). The scheduler's cluster state keeps this information up to date.
  */
+import { deleteFromGroup } from '../../lib/maps.ts';
 
 /**
  * The state of a gang member. `assumed` means scheduled but not yet confirmed by the API server. Terminating
@@ -34,9 +35,7 @@ export class Gangs {
     const job = this.#jobs.get(uid);
     if (job === undefined) return;
     this.#jobs.delete(uid);
-    const members = this.#memberStates.get(job);
-    members?.delete(uid);
-    if (members?.size === 0) this.#memberStates.delete(job);
+    deleteFromGroup(this.#memberStates, job, uid);
   }
 
   /** Records how many of the job's tasks have succeeded. Returns whether that number changed. */

@@ -16,6 +16,7 @@
  * Ties go to the node with the lowest `rank`, a number that the caller supplies for each node. The caller may
  * change these numbers, but not their order.
  */
+import { getOrCreate } from '../../lib/maps.ts';
 import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
 
 export interface GroupRules {
@@ -182,9 +183,7 @@ export class GroupRanking implements Ranking {
   }
 
   #openOf(key: string | number): Set<number> {
-    let open = this.#open.get(key);
-    if (!open) this.#open.set(key, (open = new Set()));
-    return open;
+    return getOrCreate(this.#open, key, () => new Set());
   }
 
   #newGroup(key: string | number): number {

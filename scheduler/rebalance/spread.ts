@@ -5,6 +5,7 @@
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
+import { countByKey } from '../../lib/group-by.ts';
 import type { Movable } from './movable.ts';
 import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective, RebalanceStep } from './objective.ts';
@@ -96,12 +97,8 @@ function isLess(left: readonly number[], right: readonly number[]): boolean {
 }
 
 function countsIn(cluster: MoveSimulation, members: readonly Movable[], key: string): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const { task } of members) {
-    const value = domainOf(cluster, cluster.placeOf(task), key);
-    if (value !== undefined) counts.set(value, (counts.get(value) ?? 0) + 1);
-  }
-  return counts;
+  const domains = members.flatMap(({ task }) => domainOf(cluster, cluster.placeOf(task), key) ?? []);
+  return countByKey(domains, (domain) => domain);
 }
 
 function domainOf(cluster: MoveSimulation, node: string, key: string): string | undefined {

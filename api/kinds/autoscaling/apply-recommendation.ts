@@ -6,6 +6,7 @@
  *   request within the recommended bounds  ──▶ unchanged
  *   request outside the bounds             ──▶ the recommended target; the limit keeps its ratio to the request
  */
+import { getOrCreate } from '../../../lib/maps.ts';
 import {
   canonicalQuantity,
   formatAmount,
@@ -113,15 +114,11 @@ interface Amounts {
 const parsed = new WeakMap<ContainerRecommendation, Amounts>();
 
 function amountsOf(recommended: ContainerRecommendation): Amounts {
-  const known = parsed.get(recommended);
-  if (known) return known;
-  const amounts = {
+  return getOrCreate(parsed, recommended, () => ({
     target: resourceAmounts(recommended.target),
     least: resourceAmounts(recommended.lowerBound),
     most: resourceAmounts(recommended.upperBound),
-  };
-  parsed.set(recommended, amounts);
-  return amounts;
+  }));
 }
 
 /**

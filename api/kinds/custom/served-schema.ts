@@ -4,6 +4,7 @@
  * bounds and nullable fields in JSON Schema syntax.
  */
 
+import { mapValues } from '../../../lib/maps.ts';
 import { rounded } from '../../meta/exact-integers.ts';
 import { apiVersionOf, type KindNames } from '../names.ts';
 import { objectMetaShape } from '../shapes.ts';
@@ -59,7 +60,7 @@ function structure(schema: CustomSchema): Schema {
   const node: Schema = { ...condition(rest), ...(items ? { items: structure(items) } : {}) };
   const open = schema['x-kubernetes-preserve-unknown-fields'] === true;
   const isObject = schema.type === 'object' || properties !== undefined;
-  if (isObject) node['properties'] = mapped(properties ?? {}, structure);
+  if (isObject) node['properties'] = mapValues(properties ?? {}, structure);
   if (typeof additionalProperties === 'object') {
     delete node['properties'];
     node['additionalProperties'] = structure(additionalProperties);
@@ -69,10 +70,6 @@ function structure(schema: CustomSchema): Schema {
   // An untyped field that preserves unknown fields accepts any value, including null.
   if (open && schema.type === undefined && !isObject) node['nullable'] = true;
   return node;
-}
-
-function mapped(properties: Record<string, CustomSchema>, change: (member: CustomSchema) => Schema): Schema {
-  return Object.fromEntries(Object.entries(properties).map(([name, member]) => [name, change(member)]));
 }
 
 /** Adds apiVersion, kind and metadata to the schema of an embedded resource. */
@@ -113,7 +110,7 @@ function condition(schema: CustomSchema): Schema {
   if (format !== undefined && format !== 'quantity') node['format'] = format;
   if (nullable === true)
     Object.assign(node, { nullable }, schema.enum ? { enum: [...rounded(schema.enum), null] } : {});
-  if (properties) node['properties'] = mapped(properties, condition);
+  if (properties) node['properties'] = mapValues(properties, condition);
   if (items) node['items'] = condition(items);
   for (const [keyword, branches = []] of Object.entries({ allOf, anyOf, oneOf })) {
     const kept = branches.filter((branch) => !namesTypes(branch));

@@ -2,6 +2,7 @@
 
 import { firstLineOf } from '../../../lib/errors.ts';
 import { isJsonObject } from '../../../lib/json.ts';
+import { mapValues } from '../../../lib/maps.ts';
 import { compileCel } from '../custom/cel-program.ts';
 import { anyValue, type Rule, rules } from '../field-rules.ts';
 import type { MessageFields } from '../protobuf/message-fields.ts';
@@ -183,11 +184,9 @@ const claimSpecRules: Rule<MessageFields<'ResourceClaimSpec'>> = [
 export const resourceClaimCauses = rules<MessageFields<'ResourceClaim'>>({ spec: claimSpecRules });
 
 const otherMetadata = ({ labels: _labels, annotations: _annotations, ...others }: Record<string, unknown>) =>
-  Object.fromEntries(
-    Object.entries(others).map(([field, value]) => [
-      field,
-      (Array.isArray(value) ? value.length > 0 : Boolean(value)) && 'Forbidden: cannot be set',
-    ]),
+  mapValues(
+    others,
+    (value) => (Array.isArray(value) ? value.length > 0 : Boolean(value)) && 'Forbidden: cannot be set',
   );
 
 export const claimTemplateCauses = rules<MessageFields<'ResourceClaimTemplate'>>({

@@ -3,6 +3,7 @@
  * the same schema.
  */
 import type { TSchema } from 'typebox';
+import { mapValues } from '../../../lib/maps.ts';
 import type { Condition } from '../../meta/conditions.ts';
 import type { LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
@@ -47,11 +48,8 @@ const policyChanges: Changes = [
   [/\.succeededCount$/, { minimum: 0 }],
 ];
 
-const kubernetesPolicyFields = Object.fromEntries(
-  Object.entries(policyFields).map(([name, field]) => [
-    name,
-    optional(withChanges(field as unknown as Schema, policyChanges, name)),
-  ]),
+const kubernetesPolicyFields = mapValues(policyFields, (field, name) =>
+  optional(withChanges(field as unknown as Schema, policyChanges, name)),
 );
 
 const failurePolicyShape = kubernetesPolicyFields['podFailurePolicy'] as Schema;

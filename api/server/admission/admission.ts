@@ -4,6 +4,7 @@
  */
 
 import { groupBy } from '../../../lib/group-by.ts';
+import { getOrCreate } from '../../../lib/maps.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
@@ -73,20 +74,17 @@ const selections = new WeakMap<AnyKind, Record<AdmissionVerb, Map<string, Select
 
 /** Returns the plugins that apply to a request, in the order in which they run. */
 export function pluginsFor(kind: AnyKind, verb: AdmissionVerb, subresource = mainResource): Selection {
-  let byVerb = selections.get(kind);
-  if (!byVerb) {
-    byVerb = { create: new Map(), update: new Map(), delete: new Map() };
-    selections.set(kind, byVerb);
-  }
-  let selected = byVerb[verb].get(subresource);
-  if (!selected) {
+  const byVerb = getOrCreate(selections, kind, () => ({
+    create: new Map(),
+    update: new Map(),
+    delete: new Map(),
+  }));
+  return getOrCreate(byVerb[verb], subresource, () => {
     const plugins = admissionPlugins.filter(
       (plugin) => hasKind(plugin, kind) && hasVerb(plugin, verb) && hasSubresource(plugin, subresource),
     );
-    selected = groupBy(plugins, ({ stage = 'main' }) => stage);
-    byVerb[verb].set(subresource, selected);
-  }
-  return selected;
+    return groupBy(plugins, ({ stage = 'main' }) => stage);
+  });
 }
 
 function hasKind({ kinds }: AdmissionPlugin, kind: AnyKind): boolean {

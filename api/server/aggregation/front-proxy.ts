@@ -6,6 +6,7 @@
  * The certificate has a dedicated CA, which is published in the ConfigMap
  * kube-system/extension-apiserver-authentication. All API servers share the certificate through a Secret.
  */
+import { mapValues } from '../../../lib/maps.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { createCertificateAuthority, issueCertificate } from '../access/pki.ts';
@@ -37,9 +38,7 @@ export async function frontProxyOf(backend: Backend): Promise<FrontProxy> {
     await ensureObject(backend, names.Secret, {
       metadata: { name: client, namespace: systemNamespace },
       type: 'kubernetes.io/tls',
-      data: Object.fromEntries(
-        Object.entries(data).map(([name, pem]) => [name, Buffer.from(pem).toString('base64')]),
-      ),
+      data: mapValues(data, (pem) => Buffer.from(pem).toString('base64')),
     });
     // Another API server may have created the Secret first, with a different certificate. Wait for the watch
     // cache to catch up, and use the stored certificate instead of the one generated above.

@@ -9,6 +9,7 @@
  * - `ClaimPlan` holds the changes that one attempt of the transaction makes to those claims and volumes.
  */
 
+import { getOrCreate } from '../../../lib/maps.ts';
 import { names } from '../../kinds/names.ts';
 import { holdProblem } from '../../kinds/storage/claim-hold.ts';
 import { dataSourceOf, isUnpopulated, populationProblem } from '../../kinds/storage/data-source.ts';
@@ -62,13 +63,11 @@ export class ClaimSnapshots {
   }
 
   of(key: string): ClaimSnapshot {
-    const known = this.#seen.get(key);
-    if (known) return known;
-    const { cache } = this.backend;
-    const claim = cache.kind(names.PersistentVolumeClaim).get(key);
-    const snapshot = snapshotOf(claim, (name) => cache.kind(names.PersistentVolume).get(name));
-    this.#seen.set(key, snapshot);
-    return snapshot;
+    return getOrCreate(this.#seen, key, () => {
+      const { cache } = this.backend;
+      const claim = cache.kind(names.PersistentVolumeClaim).get(key);
+      return snapshotOf(claim, (name) => cache.kind(names.PersistentVolume).get(name));
+    });
   }
 
   /** Reloads the PersistentVolumeClaims of these tasks from the store. */

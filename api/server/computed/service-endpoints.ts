@@ -10,6 +10,7 @@
  * Invariant: a computed Endpoints object depends only on its Service, that Service's EndpointSlices and the stored
  * object. Updates to the Endpoints object appear in the same order as the updates to these.
  */
+import { deleteFromGroup, getOrCreate } from '../../../lib/maps.ts';
 import { anyKind } from '../../kinds/define-kind.ts';
 import { names, podReference } from '../../kinds/names.ts';
 import type { EndpointSlice } from '../../kinds/services/endpoint-slice.ts';
@@ -112,16 +113,13 @@ class SlicesByService {
     const [left, joined] = [before?.fact(serviceOf), after?.fact(serviceOf)];
     if (before && left !== undefined) this.#leave(left, before.key);
     if (after && joined !== undefined) {
-      const slices = this.#slices.get(joined) ?? new Map<string, CachedObject>();
-      this.#slices.set(joined, slices.set(after.key, after));
+      getOrCreate(this.#slices, joined, () => new Map()).set(after.key, after);
     }
     return new Set([left, joined].filter((key) => key !== undefined));
   }
 
   #leave(service: string, slice: string): void {
-    const slices = this.#slices.get(service);
-    slices?.delete(slice);
-    if (slices?.size === 0) this.#slices.delete(service);
+    deleteFromGroup(this.#slices, service, slice);
   }
 }
 

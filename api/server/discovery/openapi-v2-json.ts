@@ -3,6 +3,7 @@
  * programs that check whether a custom resource is published. It is derived from the same paths and schemas
  * as OpenAPI v3.
  */
+import { mapValues } from '../../../lib/maps.ts';
 import { gantryVersion } from '../../kinds/version.ts';
 import { definitions, openApiV2Dialect, pathsOf } from './openapi.ts';
 import type { PublishedKind } from './request-kinds.ts';
@@ -71,12 +72,10 @@ function operation({ parameters, requestBody, responses, ...rest }: Operation): 
     consumes: requestBody ? Object.keys(requestBody.content) : ['*/*'],
     produces,
     parameters: [...parameters.map(parameter), ...(body ? [body] : [])],
-    responses: Object.fromEntries(
-      Object.entries(responses).map(([code, { description, content }]) => [
-        code,
-        { description, ...(content ? { schema: schemaOf(content) } : {}) },
-      ]),
-    ),
+    responses: mapValues(responses, ({ description, content }) => ({
+      description,
+      ...(content ? { schema: schemaOf(content) } : {}),
+    })),
   };
 }
 

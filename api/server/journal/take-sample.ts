@@ -4,6 +4,7 @@
  */
 
 import { forEachInTurns, TimeSlice } from '../../../lib/in-turns.ts';
+import { getOrCreate } from '../../../lib/maps.ts';
 import { Memo } from '../../../lib/memo.ts';
 import type { MeasurementScope } from '../../kinds/history/measurements.ts';
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
@@ -94,10 +95,8 @@ class Sums {
   readonly #objects = new Map<MeasurementScope, Map<string, Measured>>();
 
   add(thing: MeasurementScope, key: string, measured: Measured): void {
-    let keys = this.#objects.get(thing);
-    if (!keys) this.#objects.set(thing, (keys = new Map()));
-    let sum = keys.get(key);
-    if (!sum) keys.set(key, (sum = {}));
+    const keys = getOrCreate(this.#objects, thing, () => new Map());
+    const sum = getOrCreate(keys, key, () => ({}));
     for (const name of Object.keys(measured) as (keyof Measured)[])
       sum[name] = (sum[name] ?? 0) + measured[name]!;
   }

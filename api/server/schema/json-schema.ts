@@ -4,6 +4,7 @@
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
+import { getOrCreate, mapValues } from '../../../lib/maps.ts';
 import type { knownFields } from '../../kinds/kubernetes-shapes.ts';
 import type { absentMeans, keepsNulls } from '../../kinds/shapes.ts';
 
@@ -54,9 +55,7 @@ export function memberSchema(schema: JsonSchema, name: string): JsonSchema | und
 export function oncePerSchema<T>(workOut: (schema: JsonSchema) => T): (schema: JsonSchema) => T {
   const known = new WeakMap<JsonSchema, T>();
   return (schema) => {
-    let answer = known.get(schema);
-    if (answer === undefined) known.set(schema, (answer = workOut(schema)));
-    return answer;
+    return getOrCreate(known, schema, () => workOut(schema));
   };
 }
 
@@ -71,9 +70,7 @@ export function mapSchema(schema: JsonSchema, change: Change): JsonSchema {
 function mapParts(schema: JsonSchema, change: Change): JsonSchema {
   const copy: JsonSchema = { ...schema };
   if (copy.properties) {
-    copy.properties = Object.fromEntries(
-      Object.entries(copy.properties).map(([name, member]) => [name, change(member)]),
-    );
+    copy.properties = mapValues(copy.properties, (member) => change(member));
   }
   if (copy.items) copy.items = change(copy.items);
   if (isJsonObject(copy.additionalProperties)) copy.additionalProperties = change(copy.additionalProperties);

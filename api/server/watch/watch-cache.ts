@@ -8,6 +8,7 @@
  */
 
 import type { Clock, Timer } from '../../../lib/clock.ts';
+import { addToGroup } from '../../../lib/group-by.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { ownBuffer } from '../../../lib/own-buffer.ts';
@@ -338,9 +339,7 @@ export class WatchCache {
       const parsed = parseStoreKey(kv.key);
       if (parsed.type === 'allocation') allocations.push([parsed.node, kv]);
       if (parsed.type !== 'object') return;
-      const list = objects.get(parsed.kindId) ?? [];
-      list.push(CachedObject.fromStore(parsed.key, kv));
-      objects.set(parsed.kindId, list);
+      addToGroup(objects, parsed.kindId, CachedObject.fromStore(parsed.key, kv));
     });
     this.isRestoring = false;
     this.#revision = this.#fillRevision = revision;

@@ -9,6 +9,7 @@
 
 import type { Clock } from '../../../lib/clock.ts';
 import { forEachInTurns } from '../../../lib/in-turns.ts';
+import { getOrCreate } from '../../../lib/maps.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Revision } from '../../store/store.ts';
@@ -142,8 +143,7 @@ export class WatchHub implements KindListener {
       .flatMap((group) => [...group.watchers].map((watcher) => ({ group, watcher })));
     const send = ({ group, watcher }: (typeof watchers)[number]): void => {
       const id = `${group.format.shareId}/${cache.revision}`;
-      const frame = frames.get(id) ?? bookmarkFrame(group.format, cache.revision);
-      frames.set(id, frame);
+      const frame = getOrCreate(frames, id, () => bookmarkFrame(group.format, cache.revision));
       this.#flush(group);
       watcher.push(frame);
     };
@@ -233,11 +233,8 @@ export class WatchHub implements KindListener {
   #indexSetOf(selection: Selection): Set<Group> {
     const indexed = indexedField(selection);
     if (!indexed) return this.#unindexed;
-    let byValue = this.#byField.get(indexed.field);
-    if (!byValue) this.#byField.set(indexed.field, (byValue = new Map()));
-    let groups = byValue.get(indexed.value);
-    if (!groups) byValue.set(indexed.value, (groups = new Set()));
-    return groups;
+    const byValue = getOrCreate(this.#byField, indexed.field, () => new Map());
+    return getOrCreate(byValue, indexed.value, () => new Set());
   }
 }
 
@@ -268,7 +265,5 @@ function frameOf(
 ): Buffer {
   if (format.shareId === undefined) return format.frame(type, object);
   const id = `${type}/${format.shareId}`;
-  let frame = frames.get(id);
-  if (!frame) frames.set(id, (frame = format.frame(type, object)));
-  return frame;
+  return getOrCreate(frames, id, () => format.frame(type, object));
 }

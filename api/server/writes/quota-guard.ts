@@ -11,6 +11,7 @@
  * that create has changed the key since step 1, so step 3 fails.
  */
 
+import { mapValues } from '../../../lib/maps.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import {
   chargedNamespaceOf,
@@ -177,12 +178,7 @@ export class QuotaGuard {
     if (missing !== undefined) throw refused(addition, `failed quota: ${quota.metadata.name}: ${missing}`);
     const [hard, used] = [hardAmounts(quota), this.#usedOf(counted, quota, addition)];
     const before = old ? usageIn(quota, of, storedForm({ ...addition, object: old }).stored) : {};
-    const wanted = Object.fromEntries(
-      Object.entries(usageIn(quota, of, stored)).map(([name, amount]) => [
-        name,
-        amount - (before[name] ?? 0),
-      ]),
-    );
+    const wanted = mapValues(usageIn(quota, of, stored), (amount, name) => amount - (before[name] ?? 0));
     const exceeded = Object.keys(hard)
       .filter((name) => (wanted[name] ?? 0) > 0 && (used[name] ?? 0) + wanted[name]! > hard[name]!)
       .sort();

@@ -2,6 +2,7 @@
  * The recent recommendations and scaling changes of each autoscaler, by object key, with monotonic
  * timestamps. They are needed only for stabilization windows and rate limits, so they are held in memory.
  */
+import { getOrCreate } from '../../../lib/maps.ts';
 import { type History, longestWindowMs, type Recommendation } from './limits.ts';
 
 export class Histories {
@@ -14,11 +15,7 @@ export class Histories {
    * first recommendation.
    */
   of(key: string, replicas: number, atMs: number): History {
-    const known = this.#histories.get(key);
-    if (known) return known;
-    const first = { recommendations: [{ atMs, replicas }], changes: [] };
-    this.#histories.set(key, first);
-    return first;
+    return getOrCreate(this.#histories, key, () => ({ recommendations: [{ atMs, replicas }], changes: [] }));
   }
 
   add(

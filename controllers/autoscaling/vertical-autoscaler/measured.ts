@@ -13,6 +13,7 @@ import type { Task } from '../../../api/kinds/resources.ts';
 import type { Container } from '../../../api/kinds/tasks/task-container.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
+import { getOrCreate } from '../../../lib/maps.ts';
 import { type OomKill, oomKillsOf } from './oom-kills.ts';
 
 export interface Use {
@@ -91,9 +92,7 @@ export function measuredUse(
   const all = new Map<string, Gathered>();
   let runs = 0;
   const of = (name: string): Gathered => {
-    const gathered = all.get(name) ?? { cpu: [], now: [], memory: [] };
-    all.set(name, gathered);
-    return gathered;
+    return getOrCreate(all, name, () => ({ cpu: [], now: [], memory: [] }));
   };
   for (const task of tasks) {
     for (const kill of oomKillsOf(task).filter(isNewKill))
@@ -161,12 +160,10 @@ function countedSeconds({ status }: Task, { fromMs, toMs }: Span): number {
 }
 
 function amountsOf(quantiles: Quantiles): ReportedUsage {
-  const known = parsed.get(quantiles);
-  if (known) return known;
-  const { p50, p95, peak } = quantiles;
-  const told = { p50: resourceAmounts(p50), p95: resourceAmounts(p95), peak: resourceAmounts(peak) };
-  parsed.set(quantiles, told);
-  return told;
+  return getOrCreate(parsed, quantiles, () => {
+    const { p50, p95, peak } = quantiles;
+    return { p50: resourceAmounts(p50), p95: resourceAmounts(p95), peak: resourceAmounts(peak) };
+  });
 }
 
 function wantedNow(used: number, limit: number | undefined): number {

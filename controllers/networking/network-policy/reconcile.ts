@@ -22,6 +22,7 @@ import {
   type ReconcileContext,
 } from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
+import { getOrCreate } from '../../../lib/maps.ts';
 import { RecentMap } from '../../../lib/recent-map.ts';
 import { labelIndex, labelKeysOf, possiblySelected } from '../../toolkit/label-index.ts';
 import { decideEndpoints } from '../endpoints/decide.ts';
@@ -51,9 +52,7 @@ const gatherMs = 50;
 const known = new WeakMap<NetworkPolicy, ReadonlyMap<string, PeerGroup>>();
 
 function peersOf(policy: NetworkPolicy): ReadonlyMap<string, PeerGroup> {
-  const groups = known.get(policy) ?? groupsOf(policy);
-  known.set(policy, groups);
-  return groups;
+  return getOrCreate(known, policy, () => groupsOf(policy));
 }
 
 /**

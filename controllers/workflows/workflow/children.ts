@@ -12,6 +12,7 @@ import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { controllerOf, type ObjectMeta, ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../../client/client.ts';
 import { mapInSlices } from '../../../lib/in-turns.ts';
+import { getOrCreate } from '../../../lib/maps.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { stoppedAnnotation } from './decide.ts';
 import type { Run, RunStep } from './run.ts';
@@ -140,9 +141,7 @@ async function requireRoom(others: readonly Workflow[]): Promise<void> {
 const sizes = new WeakMap<Workflow, number>();
 
 function sizeWithJobs(workflow: Workflow): number {
-  if (!sizes.has(workflow))
-    sizes.set(workflow, jsonBytes(workflow) + expandedJobBytes(definitionOf(workflow)));
-  return sizes.get(workflow) ?? 0;
+  return getOrCreate(sizes, workflow, () => jsonBytes(workflow) + expandedJobBytes(definitionOf(workflow)));
 }
 
 /** Returns whether the workflow was retried, and the step's sub-workflow has not been retried yet. */

@@ -3,6 +3,7 @@
  * namespace, labels and affinity terms. Also counts how many tasks in each group are terminating. The counts
  * are part of the scheduler's in-memory table of nodes.
  */
+import { getOrCreate } from '../../../lib/maps.ts';
 import type { TaskIdentity } from './task-identity.ts';
 
 export interface Presence {
@@ -69,8 +70,6 @@ export class PresenceTable {
   }
 
   #entryOf(identity: TaskIdentity): { identity: TaskIdentity; places: Map<number, Presence> } {
-    let entry = this.#known.get(identity.key);
-    if (!entry) this.#known.set(identity.key, (entry = { identity, places: new Map() }));
-    return entry;
+    return getOrCreate(this.#known, identity.key, () => ({ identity, places: new Map() }));
   }
 }

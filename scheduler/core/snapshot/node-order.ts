@@ -6,6 +6,7 @@
  * Invariant: for a given scheduler, the order of two nodes depends only on their names. Adding or removing
  * nodes does not reorder the others.
  */
+import { getOrCreate } from '../../../lib/maps.ts';
 import { DecisionHash } from './decision-hash.ts';
 
 /** A comparator for node names, as for Array.sort. Returns 0 only for equal names. */
@@ -16,9 +17,7 @@ export const byName: NodeOrder = (left, right) => (left < right ? -1 : Number(le
 export function orderOf(scheduler: string): NodeOrder {
   const drawn = new Map<string, string>();
   const drawnOf = (name: string): string => {
-    let text = drawn.get(name);
-    if (text === undefined) drawn.set(name, (text = drawFor(scheduler, name)));
-    return text;
+    return getOrCreate(drawn, name, () => drawFor(scheduler, name));
   };
   return (left, right) => byName(drawnOf(left), drawnOf(right)) || byName(left, right);
 }

@@ -4,6 +4,7 @@
  * `noteChange` method.
  */
 import type { Gang } from '../../../api/kinds/tasks/gang.ts';
+import { deleteFromGroup, getOrCreate } from '../../../lib/maps.ts';
 import type { Footprint } from './scheduling-task.ts';
 
 /**
@@ -56,8 +57,7 @@ export class Residents {
     else this.#bySlot[slot] = [resident];
     const { uid, job, gang } = resident;
     if (!gang || job === undefined) return;
-    const members = this.#gangs.get(job) ?? new Map<string, Resident>();
-    this.#gangs.set(job, members.set(uid, resident));
+    getOrCreate(this.#gangs, job, () => new Map()).set(uid, resident);
   }
 
   remove(slot: number, uid: string): void {
@@ -68,8 +68,6 @@ export class Residents {
     there[at] = there.at(-1)!;
     there.pop();
     const { job } = resident;
-    const members = job === undefined ? undefined : this.#gangs.get(job);
-    members?.delete(uid);
-    if (job !== undefined && members?.size === 0) this.#gangs.delete(job);
+    if (job !== undefined) deleteFromGroup(this.#gangs, job, uid);
   }
 }

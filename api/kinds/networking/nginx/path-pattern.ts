@@ -6,6 +6,7 @@
 
 import { RE2JS } from '@bufbuild/re2';
 import { messageOf } from '../../../../lib/errors.ts';
+import { getOrCreate } from '../../../../lib/maps.ts';
 import { Memo } from '../../../../lib/memo.ts';
 import type { Ingress } from '../ingress.ts';
 import { quoted } from './annotation-reader.ts';
@@ -32,9 +33,7 @@ const known = new WeakMap<Ingress, ReadonlyMap<string, PathPattern>>();
 
 /** Compiles every path of the Ingress. The result is keyed by the path as written, and is memoized. */
 export function pathPatternsOf(ingress: Ingress): ReadonlyMap<string, PathPattern> {
-  const patterns = known.get(ingress) ?? compileAll(pathsOf(ingress).map(({ path }) => path));
-  known.set(ingress, patterns);
-  return patterns;
+  return getOrCreate(known, ingress, () => compileAll(pathsOf(ingress).map(({ path }) => path)));
 }
 
 export function pathsOf({ spec }: Ingress): { host: string; path: string; pathType: string }[] {

@@ -1,5 +1,6 @@
 /** Reads the users and password hashes for basic authentication from a Secret. Pure functions. */
 import type { Secret } from '../../../../api/kinds/resources.ts';
+import { getOrCreate } from '../../../../lib/maps.ts';
 
 /**
  * The supported hashes. The cost of bcrypt and the rounds of SHA-crypt are limited, because all namespaces
@@ -32,9 +33,7 @@ const known = { file: new WeakMap<Secret, PasswordFile>(), map: new WeakMap<Secr
 export function passwordsIn(secret: Secret | undefined, isMap: boolean): PasswordFile {
   if (!secret) return { users: new Map(), problem: 'does not exist' };
   const memo = known[isMap ? 'map' : 'file'];
-  const file = memo.get(secret) ?? read(secret, isMap);
-  memo.set(secret, file);
-  return file;
+  return getOrCreate(memo, secret, () => read(secret, isMap));
 }
 
 function read({ data = {} }: Secret, isMap: boolean): PasswordFile {
