@@ -231,7 +231,8 @@ export class SchedulingQueue {
     // change may affect the other tasks with the old key. Retry them all, so that they are regrouped too.
     if (queued.parkedAs !== undefined && queued.parkedAs !== key)
       this.#wakeClass(queued.parkedAs, Number.POSITIVE_INFINITY);
-    const parked = getOrCreate(this.#parked, key, () => ({ filters: new Set(), tasks: new Set() }));
+    const parked = this.#parked.get(key) ?? { filters: new Set(), tasks: new Set() };
+    this.#parked.set(key, parked);
     parked.tasks.add(queued);
     for (const filter of filters) parked.filters.add(filter);
     queued.parkedAs = key;

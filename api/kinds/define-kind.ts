@@ -35,6 +35,13 @@ export function dateColumn<T>(name: string, description: string, cell: Column<T>
   return { name, type: 'date', description, cell };
 }
 
+/** Returns a Status column that shows the phase, or Terminating once the object is being deleted. */
+export function phaseColumn(description: string): Column<KubeObject & { status: { phase?: string } }> {
+  return textColumn('Status', description, ({ metadata, status }) =>
+    metadata.deletionTimestamp ? 'Terminating' : status.phase,
+  );
+}
+
 /** Shows the column only with `-o wide`. */
 export function wideOnly<T>(column: Column<T>): Column<T> {
   return { ...column, priority: 1 };

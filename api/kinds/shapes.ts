@@ -113,28 +113,23 @@ export const withErrorHint = <S extends TSchema>(schema: S, hint: string): S => 
 export const oneOf = <const W extends readonly string[]>(words: W, description: string) =>
   Type.Unsafe<W[number]>(Type.String({ enum: [...words], description }));
 
+const quantityValue = {
+  anyOf: [{ type: 'string' }, { type: 'number' }],
+  format: 'quantity',
+  'x-kubernetes-int-or-string': true,
+};
+
 /**
  * Returns the schema of a resource quantity. Requests may give a string or a number; the value is stored as a
  * canonical string.
  */
-export const quantity = (description: string) =>
-  Type.Unsafe<string>({
-    anyOf: [{ type: 'string' }, { type: 'number' }],
-    format: 'quantity',
-    'x-kubernetes-int-or-string': true,
-    description,
-  });
+export const quantity = (description: string) => Type.Unsafe<string>({ ...quantityValue, description });
 
-export const quantities = (description: string) =>
-  Type.Unsafe<Record<string, string>>({
-    type: 'object',
-    additionalProperties: {
-      anyOf: [{ type: 'string' }, { type: 'number' }],
-      format: 'quantity',
-      'x-kubernetes-int-or-string': true,
-    },
-    description,
-  });
+/** Returns the schema of a map with any keys. `values` is the schema of each value, whose type is `V`. */
+export const mapOf = <V>(values: object | true, description: string) =>
+  Type.Unsafe<Record<string, V>>({ type: 'object', additionalProperties: values, description });
+
+export const quantities = (description: string) => mapOf<string>(quantityValue, description);
 
 /** Returns the schema of an integer or a percentage such as "25%". */
 export const intOrPercent = (description: string) =>
@@ -147,12 +142,7 @@ export const intOrPercent = (description: string) =>
     description,
   });
 
-export const stringMap = (description: string) =>
-  Type.Unsafe<Record<string, string>>({
-    type: 'object',
-    additionalProperties: { type: 'string', default: '' },
-    description,
-  });
+export const stringMap = (description: string) => mapOf<string>({ type: 'string', default: '' }, description);
 
 /**
  * Marks an object schema as atomic, so that server-side apply replaces the object as a whole. Use it if
@@ -197,8 +187,7 @@ export const protocolField = withDefault(oneOf(['TCP', 'UDP', 'SCTP'], 'Transpor
  * Returns the schema for a free-form object. Gantry does not interpret such an object, but stores it
  * unchanged for Kubernetes clients.
  */
-export const opaqueObject = (description: string) =>
-  Type.Unsafe<Record<string, unknown>>({ type: 'object', additionalProperties: true, description });
+export const opaqueObject = (description: string) => mapOf<unknown>(true, description);
 
 export const time = (description: string) => Type.String({ format: 'date-time', description });
 

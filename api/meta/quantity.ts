@@ -10,6 +10,7 @@
  * the user wrote: decimal, binary or exponent.
  */
 
+import { tryOrUndefined } from '../../lib/errors.ts';
 import { mapValues } from '../../lib/maps.ts';
 import { Memo } from '../../lib/memo.ts';
 import { ApiError } from './api-error.ts';
@@ -145,21 +146,12 @@ export function canonicalQuantity(text: string | number): string {
  */
 export function canonicalForm(value: unknown): unknown {
   if (typeof value !== 'string' && typeof value !== 'number') return value;
-  try {
-    return canonicalQuantity(value);
-  } catch {
-    return value;
-  }
+  return tryOrUndefined(() => canonicalQuantity(value)) ?? value;
 }
 
 export function isQuantity(text: unknown): text is string | number {
   if (typeof text !== 'string' && typeof text !== 'number') return false;
-  try {
-    parseQuantity(text);
-    return true;
-  } catch {
-    return false;
-  }
+  return tryOrUndefined(() => parseQuantity(text)) !== undefined;
 }
 
 /** Converts a CPU quantity to millicores, rounding up: "0.25" becomes 250. */

@@ -6,7 +6,7 @@
  * insecure or the registry itself uses plain HTTP.
  */
 
-import { parseBoundedJson } from '../../lib/bounded-reader.ts';
+import { type JsonObject, tryParseJson } from '../../lib/json.ts';
 import { ApiError } from '../meta/api-error.ts';
 import { readBody } from '../meta/bounded-body.ts';
 import type { Credential } from './credentials.ts';
@@ -108,13 +108,9 @@ function challengeFields(challenge: string, scheme: 'basic' | 'bearer'): Record<
 }
 
 function tokenIn(body: Buffer): string | undefined {
-  try {
-    const { token, access_token: accessToken } = parseBoundedJson<Record<string, string | undefined>>(body);
-    const found: unknown = token || accessToken;
-    return typeof found === 'string' && /^[\x21-\x7e]+$/.test(found) ? found : undefined;
-  } catch {
-    return undefined;
-  }
+  const { token, access_token: accessToken } = tryParseJson<JsonObject>(body) ?? {};
+  const found = token || accessToken;
+  return typeof found === 'string' && /^[\x21-\x7e]+$/.test(found) ? found : undefined;
 }
 
 function hostOf(url: string): string {

@@ -24,7 +24,7 @@ import { isDashboardPath } from './aggregation/dashboard-proxy.ts';
 import { proxyToAggregatedServer, remoteServiceOf } from './aggregation/proxy.ts';
 import type { Backend } from './call.ts';
 import { yamlMediaType, yamlToJson } from './http/decode-yaml.ts';
-import type { ApiRequest, ApiResponse, RequestCredentials } from './http/request.ts';
+import type { ApiRequest, ApiResponse, AuthenticatedRequest, RequestCredentials } from './http/request.ts';
 import {
   parseRequestPath,
   type RequestPath,
@@ -34,7 +34,6 @@ import {
 import { methodNotAllowed } from './http/routing-errors.ts';
 import { asRegistryError, isRegistryPath, registryCredentials } from './images/registry-protocol.ts';
 import {
-  type AuthenticatedRequest,
   nonResourceRouteOf,
   type ProtectedRoute,
   type RouteRelay,

@@ -27,7 +27,13 @@ import { handleControlPlane } from './control-plane/control-plane-endpoints.ts';
 import type { ApiDocuments } from './discovery/api-documents.ts';
 import { secretKeysPath } from './encryption/secret-keys.ts';
 import { type HealthCheck, healthResponse } from './health.ts';
-import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from './http/request.ts';
+import {
+  type ApiResponse,
+  type AuthenticatedRequest,
+  bytesResponse,
+  jsonResponse,
+  type PathRequest,
+} from './http/request.ts';
 import { methodNotAllowed, noSuchResource } from './http/routing-errors.ts';
 import { handleRegistry } from './images/registry-handler.ts';
 import { registryPermission } from './images/registry-permissions.ts';
@@ -47,16 +53,6 @@ export interface RouteServices {
   version: object;
   /** The URL at which nodes and tasks reach this server. Unset until the server advertises an address. */
   serverUrl?: string;
-}
-
-interface PathRequest {
-  request: ApiRequest;
-  path: string;
-  query: URLSearchParams;
-}
-
-export interface AuthenticatedRequest extends PathRequest {
-  user: User;
 }
 
 /** Has the primary process serve a request that a worker has received (design 0123). */

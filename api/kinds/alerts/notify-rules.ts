@@ -1,5 +1,6 @@
 /** Validation of `spec.notify`, beyond what its schema checks. */
 import type { Cause } from '../../meta/api-error.ts';
+import { causeIf } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import type { NotifyRule } from './notify.ts';
 import { receiversOf } from './receiver.ts';
@@ -39,15 +40,11 @@ function ruleCauses({ webhook, email, alertmanager }: NotifyRule, path: string):
     ];
   const lacksUrl = webhook && webhook.url === undefined && webhook.secret === undefined;
   return [
-    ...(lacksUrl
-      ? [
-          {
-            field: `${path}.webhook`,
-            message: 'must specify either url or a secret that contains the key "url"',
-            reason: 'FieldValueRequired' as const,
-          },
-        ]
-      : []),
+    ...causeIf(
+      `${path}.webhook`,
+      lacksUrl && 'must specify either url or a secret that contains the key "url"',
+      'FieldValueRequired',
+    ),
     ...problem(`${path}.webhook.url`, webhook?.url, urlProblem),
     ...problem(`${path}.webhook.secret`, webhook?.secret, dnsSubdomainError),
     ...problem(`${path}.alertmanager.url`, alertmanager?.url, urlProblem),

@@ -8,7 +8,7 @@ import type { Static } from 'typebox';
 import { causeIf } from '../../meta/api-error.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { formatMebibytes } from '../../meta/quantity.ts';
-import { ageColumn, type Column, defineKind, nameColumn, textColumn } from '../define-kind.ts';
+import { ageColumn, type Column, defineKind, nameColumn, phaseColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   conditionsShape,
@@ -123,11 +123,7 @@ export const volumeBackupKind = defineKind<VolumeBackup>({
   columns: [
     nameColumn,
     textColumn('Claim', 'The claim.', ({ spec }) => spec.claimName),
-    textColumn(
-      'Status',
-      'The phase of the backup, or Terminating if it is being deleted.',
-      ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
-    ),
+    phaseColumn('The phase of the backup, or Terminating if it is being deleted.'),
     conditionColumn('Reason', 'Ready', 'reason'),
     sizeColumn('Size', 'sizeBytes'),
     sizeColumn('Added', 'addedBytes'),

@@ -3,7 +3,7 @@
  * validation. The API server handles it through the same registry as built-in kinds.
  */
 
-import { ApiError, type Cause } from '../../meta/api-error.ts';
+import { ApiError, type Cause, causeIf } from '../../meta/api-error.ts';
 import { rounded, unmarkIntegers } from '../../meta/exact-integers.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import {
@@ -227,13 +227,7 @@ function duplicateItems(schema: CustomSchema, list: readonly unknown[], path: st
       type === 'map' ? mapKey(item, schema['x-kubernetes-list-map-keys'] ?? []) : JSON.stringify(item);
     const isDuplicate = seen.has(key);
     seen.add(key);
-    if (!isDuplicate) return [];
-    return [
-      {
-        field: `${path}[${index}]`,
-        message: `Duplicate value: ${key.slice(0, 120)}`,
-        reason: 'FieldValueDuplicate',
-      },
-    ];
+    const message = isDuplicate && `Duplicate value: ${key.slice(0, 120)}`;
+    return causeIf(`${path}[${index}]`, message, 'FieldValueDuplicate');
   });
 }

@@ -7,7 +7,7 @@
  */
 
 import { Optional } from '@marcbachmann/cel-js';
-import { firstLineOf } from '../../../lib/errors.ts';
+import { firstLineOf, tryOrUndefined } from '../../../lib/errors.ts';
 import { type Cause, maxCauses } from '../../meta/api-error.ts';
 import { CelBudget } from './cel-budget.ts';
 import {
@@ -220,12 +220,8 @@ function failureOf(rule: CompiledRule, input: RuleInput): string | undefined {
  * Evaluates `messageExpression`. Errors are ignored so that they do not hide the validation failure itself.
  */
 function ruleMessage({ messageProgram }: CompiledRule, { variables, budget }: RuleInput): string | undefined {
-  try {
-    const message = messageProgram?.run(variables, budget);
-    return typeof message === 'string' && message.trim() !== '' ? message : undefined;
-  } catch {
-    return undefined;
-  }
+  const message = tryOrUndefined(() => messageProgram?.run(variables, budget));
+  return typeof message === 'string' && message.trim() !== '' ? message : undefined;
 }
 
 function fieldOf({ fieldPath = '' }: ValidationRule, path: string): string {

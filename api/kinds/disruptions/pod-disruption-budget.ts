@@ -16,6 +16,7 @@ import {
   count,
   intOrPercent,
   labelSelectorShape,
+  mapOf,
   objectShape,
   optional,
   time,
@@ -57,11 +58,10 @@ const podDisruptionBudgetShape = objectShape(
         expectedPods: withDefault(count('The expected total number of tasks that the budget covers.'), 0),
         disruptionsAllowed: withDefault(count('The number of tasks that may currently be evicted.'), 0),
         disruptedPods: optional(
-          Type.Unsafe<Record<string, string>>({
-            type: 'object',
-            additionalProperties: time('When the eviction started.'),
-            description: 'The pods whose eviction is in progress, each with the time at which it started.',
-          }),
+          mapOf<string>(
+            time('When the eviction started.'),
+            'The pods whose eviction is in progress, each with the time at which it started.',
+          ),
         ),
         conditions: optional(anyConditionsShape),
       }),

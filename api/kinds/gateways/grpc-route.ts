@@ -6,7 +6,7 @@ import { names } from '../names.ts';
 import { describedObject, list, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
 import { hostnamesColumn, matchCountCauses } from './http-route.ts';
 import {
-  backendFields,
+  backendsWith,
   commonRouteFields,
   hostnames,
   parentCauses,
@@ -43,22 +43,7 @@ const ruleShape = describedObject(
       ),
     ),
     filters: optional(grpcFilters),
-    backendRefs: optional(
-      list(
-        describedObject(
-          'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
-          {
-            ...backendFields,
-            filters: optional({
-              ...grpcFilters,
-              description: 'Filters applied only to calls sent to this backend.',
-            }),
-          },
-        ),
-        'The backends that matching calls are sent to.',
-        { maxItems: 16 },
-      ),
-    ),
+    backendRefs: backendsWith(grpcFilters, 'calls'),
     sessionPersistence,
   },
 );

@@ -16,7 +16,7 @@ import {
   withDefault,
 } from '../shapes.ts';
 import {
-  backendFields,
+  backendsWith,
   commonRouteFields,
   duration,
   hostnames,
@@ -78,22 +78,7 @@ const ruleShape = describedObject(
       [{ path: anyPath }],
     ),
     filters: optional(httpFilters),
-    backendRefs: optional(
-      list(
-        describedObject(
-          'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
-          {
-            ...backendFields,
-            filters: optional({
-              ...httpFilters,
-              description: 'Filters applied only to requests sent to this backend.',
-            }),
-          },
-        ),
-        'The backends that matching requests are sent to.',
-        { maxItems: 16 },
-      ),
-    ),
+    backendRefs: backendsWith(httpFilters, 'requests'),
     timeouts: optional(
       describedObject('The timeouts for requests that match this rule.', {
         request: optional(

@@ -1,6 +1,6 @@
 /** Schemas shared by the Gateway API kinds: host names, object references and route status. */
 
-import type { Static } from 'typebox';
+import type { Static, TSchema } from 'typebox';
 import { groupBy } from '../../../lib/group-by.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import {
@@ -234,4 +234,14 @@ export function ruleNameCauses(rules: readonly { name?: string | undefined }[]):
   return new Set(given).size === given.length
     ? []
     : [{ field: 'spec.rules', message: 'Rule name must be unique within the route' }];
+}
+
+/** Returns the schema of a rule's backends, each of which can have its own filters. */
+export function backendsWith<S extends TSchema>(filters: S, traffic: 'requests' | 'calls') {
+  const description = `Filters applied only to ${traffic} sent to this backend.`;
+  const backend = describedObject(
+    'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
+    { ...backendFields, filters: optional<S>({ ...filters, description }) },
+  );
+  return optional(list(backend, `The backends that matching ${traffic} are sent to.`, { maxItems: 16 }));
 }

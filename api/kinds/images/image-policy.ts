@@ -1,6 +1,7 @@
 /** An ImagePolicy requires cosign signatures on images. api/server/admission/image-policies enforces it. */
 import { createPublicKey, X509Certificate } from 'node:crypto';
 import type { Static } from 'typebox';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -103,10 +104,5 @@ function keyError(pem: string): string | undefined {
 }
 
 function certificateError(pem: string): string | undefined {
-  try {
-    new X509Certificate(pem);
-    return undefined;
-  } catch {
-    return 'must be certificates in PEM format';
-  }
+  return tryOrUndefined(() => new X509Certificate(pem)) ? undefined : 'must be certificates in PEM format';
 }

@@ -8,6 +8,7 @@
  */
 import { Cron } from 'croner';
 import { sumDurationMs } from '../../../lib/duration.ts';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import { Memo } from '../../../lib/memo.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 
@@ -117,12 +118,8 @@ export function scheduleProblem(schedule: string, stored?: string): string | und
 }
 
 export function timeZoneProblem(timeZone: string): string | undefined {
-  try {
-    new Intl.DateTimeFormat('en', { timeZone });
-    return undefined;
-  } catch {
-    return 'is not a valid IANA time zone name; expected a name such as Europe/Berlin';
-  }
+  if (tryOrUndefined(() => new Intl.DateTimeFormat('en', { timeZone }))) return undefined;
+  return 'is not a valid IANA time zone name; expected a name such as Europe/Berlin';
 }
 
 /**

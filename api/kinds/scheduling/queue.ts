@@ -9,7 +9,7 @@
  *
  * A deleted queue admits no more tasks. It is removed once no job in its subtree has any tasks.
  */
-import Type, { type Static } from 'typebox';
+import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
@@ -20,6 +20,7 @@ import {
   conditionsShape,
   count,
   describedObject,
+  mapOf,
   objectShape,
   optional,
   quantities,
@@ -73,12 +74,10 @@ const borrowingShape = describedObject(
   {
     current: quantities('The usage beyond the guarantee. It has not changed since the time in `since`.'),
     since: time('The time at which the amounts in `current` last changed.'),
-    average: Type.Unsafe<Record<string, number>>({
-      type: 'object',
-      additionalProperties: { type: 'number', minimum: 0 },
-      description:
-        'The exponentially weighted average of the usage beyond the guarantee, at the time in `since`. CPU is in millicores and memory in bytes.',
-    }),
+    average: mapOf<number>(
+      { type: 'number', minimum: 0 },
+      'The exponentially weighted average of the usage beyond the guarantee, at the time in `since`. CPU is in millicores and memory in bytes.',
+    ),
     halfLifeSeconds: count('The half-life of the average.', { minimum: 1 }),
   },
 );

@@ -8,7 +8,7 @@ import Type, { type Static } from 'typebox';
 import { sortedJson } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, phaseColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { rules } from '../field-rules.ts';
 import { conditionsWith, exactText, usuallyOneOf } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
@@ -103,11 +103,7 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
   schema: claimShape,
   columns: [
     nameColumn,
-    textColumn(
-      'Status',
-      'The phase of the claim (Pending, Bound or Lost), or Terminating if it is being deleted.',
-      ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
-    ),
+    phaseColumn('The phase of the claim (Pending, Bound or Lost), or Terminating if it is being deleted.'),
     textColumn(
       'Volume',
       'The PersistentVolume that the claim is bound to.',

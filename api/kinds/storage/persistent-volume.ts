@@ -7,7 +7,7 @@
 import Type, { type Static, type TOptional, type TUnsafe } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, phaseColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { rules } from '../field-rules.ts';
 import { exactText, usuallyOneOf } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
@@ -132,11 +132,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
       'What happens to the volume when its claim is deleted.',
       ({ spec }) => spec.persistentVolumeReclaimPolicy,
     ),
-    textColumn(
-      'Status',
-      'Whether the volume is available, bound to a claim or released.',
-      ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
-    ),
+    phaseColumn('Whether the volume is available, bound to a claim or released.'),
     textColumn('Claim', 'The claim that the volume is bound to.', claimCell),
     textColumn('StorageClass', 'The StorageClass of the volume.', ({ spec }) => spec.storageClassName ?? ''),
     textColumn(

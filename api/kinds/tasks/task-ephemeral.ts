@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
+import { causeIf } from '../../meta/api-error.ts';
 import { forbidden } from '../causes.ts';
 import { closedObject, optional, text } from '../shapes.ts';
 import { validateMountModes } from './host-access.ts';
@@ -83,14 +84,11 @@ function nameCauses(
 ): Cause[] {
   if (others.includes(name))
     return [{ field: `${path}.name`, message: `Duplicate value: ${JSON.stringify(name)}` }];
-  if (targetContainerName === undefined || others.includes(targetContainerName)) return [];
-  return [
-    {
-      field: `${path}.targetContainerName`,
-      message: `Not found: ${JSON.stringify(targetContainerName)}`,
-      reason: 'FieldValueInvalid',
-    },
-  ];
+  const isUnknown = targetContainerName !== undefined && !others.includes(targetContainerName);
+  return causeIf(
+    `${path}.targetContainerName`,
+    isUnknown && `Not found: ${JSON.stringify(targetContainerName)}`,
+  );
 }
 
 /** Rejects an update that changes or removes an existing ephemeral container. */

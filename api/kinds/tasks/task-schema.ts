@@ -10,6 +10,7 @@ import {
   describedObject,
   flag,
   list,
+  mapOf,
   objectShape,
   oneOf,
   optional,
@@ -86,12 +87,10 @@ export const taskSpecShape = describedObject(
       ),
     ),
     devices: optional(
-      Type.Unsafe<Record<string, number>>({
-        type: 'object',
-        additionalProperties: { type: 'integer', minimum: 1, maximum: 1000 },
-        description:
-          "The milli-GPUs (thousandths of a GPU) allocated to the task on each of the node's GPUs, keyed by device name. Set when the task is bound to a node.",
-      }),
+      mapOf<number>(
+        { type: 'integer', minimum: 1, maximum: 1000 },
+        "The milli-GPUs (thousandths of a GPU) allocated to the task on each of the node's GPUs, keyed by device name. Set when the task is bound to a node.",
+      ),
     ),
     claimPaths: optional(
       stringMap(
@@ -99,12 +98,10 @@ export const taskSpecShape = describedObject(
       ),
     ),
     claimVolumes: optional(
-      Type.Unsafe<Record<string, ClaimVolume>>({
-        type: 'object',
-        additionalProperties: claimVolumeShape,
-        description:
-          'The volume of each PersistentVolumeClaim that is not in claimPaths, keyed by claim name. Set when the task is bound to a node.',
-      }),
+      mapOf<ClaimVolume>(
+        claimVolumeShape,
+        'The volume of each PersistentVolumeClaim that is not in claimPaths, keyed by claim name. Set when the task is bound to a node.',
+      ),
     ),
     lent: optional(
       flag(

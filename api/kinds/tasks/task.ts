@@ -10,6 +10,7 @@ import { JsonMemo } from '../../../lib/memo.ts';
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { sumBy } from '../../../lib/sum.ts';
 import type { Cause } from '../../meta/api-error.ts';
+import { causeIf } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import { isProblem, whyCell } from '../../meta/health.ts';
 import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
@@ -185,12 +186,7 @@ function fixedSpec(spec: TaskSpec, old: TaskSpec): unknown {
 }
 
 function phaseTransitionCauses(next: TaskPhase, previous: TaskPhase): Cause[] {
-  if (next === previous || taskTransitions[previous].includes(next)) return [];
-  return [
-    {
-      field: 'status.phase',
-      message: `the phase cannot change from ${previous} to ${next}`,
-      reason: 'FieldValueForbidden',
-    },
-  ];
+  const isAllowed = next === previous || taskTransitions[previous].includes(next);
+  const message = `the phase cannot change from ${previous} to ${next}`;
+  return causeIf('status.phase', !isAllowed && message, 'FieldValueForbidden');
 }

@@ -20,6 +20,7 @@ import {
   closedObject,
   describedObject,
   list,
+  mapOf,
   objectShape,
   optional,
   text,
@@ -50,12 +51,10 @@ const cronWorkflowSpecShape = describedObject('The workflow to run, and its sche
   startingDeadlineSeconds: ofWorkflows(startingDeadline(1)),
   notify: optional(notifyShape),
   scheduleArguments: optional(
-    Type.Unsafe<Record<string, ScheduleValue>>({
-      type: 'object',
-      additionalProperties: { type: 'string', enum: [...scheduleValues] },
-      description:
-        'Arguments that depend on the time of the run, by parameter name. ScheduledTime is the time for which the run is scheduled, in RFC 3339 format and UTC. ScheduledDate is its date (YYYY-MM-DD) in spec.timeZone. PreviousTime and PreviousDate are the same for the preceding time of the schedule.',
-    }),
+    mapOf<ScheduleValue>(
+      { type: 'string', enum: [...scheduleValues] },
+      'Arguments that depend on the time of the run, by parameter name. ScheduledTime is the time for which the run is scheduled, in RFC 3339 format and UTC. ScheduledDate is its date (YYYY-MM-DD) in spec.timeZone. PreviousTime and PreviousDate are the same for the preceding time of the schedule.',
+    ),
   ),
   workflowSpec: workflowSpecShape,
 });

@@ -41,21 +41,9 @@ export function containerColumns<T>(templateOf: (object: T) => PodTemplate, prio
       .spec.containers.map((container) => container[field] ?? '<host>')
       .join(',');
   return [
-    {
-      name: 'Containers',
-      type: 'string',
-      priority,
-      description: 'Names of the containers.',
-      cell: (object) => ofContainers(object, 'name'),
-    },
-    {
-      name: 'Images',
-      type: 'string',
-      priority,
-      description: 'Images of the containers.',
-      cell: (object) => ofContainers(object, 'image'),
-    },
-  ];
+    textColumn<T>('Containers', 'Names of the containers.', (object) => ofContainers(object, 'name')),
+    textColumn<T>('Images', 'Images of the containers.', (object) => ofContainers(object, 'image')),
+  ].map((column) => ({ ...column, priority }));
 }
 
 export function selectorColumn<T>(selectorOf: (object: T) => LabelSelector | undefined): Column<T> {

@@ -4,7 +4,7 @@
  * revision.
  */
 import type { Condition } from '../../meta/conditions.ts';
-import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
+import type { LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -28,6 +28,7 @@ import {
   selectorCauses,
   selectorShape,
 } from './pod-template.ts';
+import { replicaScale } from './replicas.ts';
 import { revisionAnnotation } from './revision-labels.ts';
 import { isZero, percentageCauses } from './rolling-update.ts';
 import { defaultPodTemplate } from './template-defaults.ts';
@@ -114,12 +115,7 @@ export const deploymentKind = defineKind<Deployment>({
       {},
     ),
   }),
-  scale: {
-    specReplicas: ({ spec }) => spec.replicas,
-    statusReplicas: ({ status }) => status.replicas ?? 0,
-    selector: ({ spec }) => formatLabelSelector(spec.selector),
-    withReplicas: (deployment, replicas) => ({ ...deployment, spec: { ...deployment.spec, replicas } }),
-  },
+  scale: replicaScale(({ spec }) => spec.selector),
   columns: [
     nameColumn,
     textColumn(

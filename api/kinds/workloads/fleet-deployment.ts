@@ -9,7 +9,7 @@ import { formatLabelSelector } from '../../meta/label-selector.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { objectNameCauses, requiredValue } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { fleetDeploymentHealth, memberObjectsFinalizer } from '../fleet/deployment-state.ts';
 import { names } from '../names.ts';
 import { type Service, serviceKind } from '../services/service.ts';
@@ -174,10 +174,7 @@ export const fleetDeploymentKind = defineKind<FleetDeployment>({
     ),
     textColumn('Status', 'The state of the service.', (fleet) => fleetDeploymentHealth(fleet).reason),
     ageColumn,
-    {
-      ...textColumn('Why', 'Explains the status.', (fleet) => whyCell(fleetDeploymentHealth(fleet))),
-      priority: 1,
-    },
+    wideOnly(textColumn('Why', 'Explains the status.', (fleet) => whyCell(fleetDeploymentHealth(fleet)))),
     ...podColumnsOf<FleetDeployment>(),
   ],
   strategy: {

@@ -5,7 +5,7 @@
  * A ReplicaSet without an owner is an independent workload. Its pods run as a Gantry Job with `spec.type:
  * Service` (see controllers/workloads/deployment).
  */
-import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
+import type { LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { defineKind } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -41,11 +41,7 @@ export const replicaSetKind = defineKind<ReplicaSet>({
     spec: closedObject({ ...replicaFields, selector: selectorShape, template: podTemplateShape }),
     status: replicaStatusShape,
   }),
-  scale: {
-    ...replicaScale,
-    selector: ({ spec }) => formatLabelSelector(spec.selector),
-    withReplicas: (set, replicas) => ({ ...set, spec: { ...set.spec, replicas } }),
-  },
+  scale: replicaScale(({ spec }) => spec.selector),
   columns: [...replicaColumns, ...podColumnsOf<ReplicaSet>()],
   strategy: {
     applyDefaults: ({ spec }, old) => defaultPodTemplate(spec.template, old?.spec.template),

@@ -1,7 +1,8 @@
-/** The replica count fields shared by ReplicaSets, StatefulSets and ReplicationControllers. */
+/** The replica count fields shared by Deployments, ReplicaSets, StatefulSets and ReplicationControllers. */
 import type { Condition } from '../../meta/conditions.ts';
+import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
-import { ageColumn, type Column, integerColumn, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, integerColumn, nameColumn, type ScaleSubresource } from '../define-kind.ts';
 import { closedObject, count, optional, withDefault } from '../shapes.ts';
 import { availabilityFields, conditionsOfWorkload } from './columns.ts';
 
@@ -16,7 +17,7 @@ export interface ReplicaStatus {
 
 interface Replicated extends KubeObject {
   spec: { replicas: number };
-  status: ReplicaStatus;
+  status: Partial<ReplicaStatus>;
 }
 
 export const replicaFields = {
@@ -35,10 +36,17 @@ export const replicaStatusShape = withDefault(
   {},
 );
 
-export const replicaScale = {
-  specReplicas: ({ spec }: Replicated) => spec.replicas,
-  statusReplicas: ({ status }: Replicated) => status.replicas,
-};
+/** Returns the scale subresource of a kind that has `spec.replicas`. */
+export function replicaScale<T extends Replicated>(
+  selectorOf: (object: T) => LabelSelector,
+): ScaleSubresource<T> {
+  return {
+    specReplicas: ({ spec }) => spec.replicas,
+    statusReplicas: ({ status }) => status.replicas ?? 0,
+    selector: (object) => formatLabelSelector(selectorOf(object)),
+    withReplicas: (object, replicas) => ({ ...object, spec: { ...object.spec, replicas } }),
+  };
+}
 
 export const replicaColumns: readonly Column<Replicated>[] = [
   nameColumn,

@@ -1,6 +1,5 @@
 /** ReplicationController (core/v1): the predecessor of ReplicaSet, with an equality-based selector only. */
 import type { Cause } from '../../meta/api-error.ts';
-import { formatLabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { requiredValue } from '../causes.ts';
 import { defineKind } from '../define-kind.ts';
@@ -47,11 +46,7 @@ export const replicationControllerKind = defineKind<ReplicationController>({
     }),
     status: replicaStatusShape,
   }),
-  scale: {
-    ...replicaScale,
-    selector: (controller) => formatLabelSelector(selectorOf(controller)),
-    withReplicas: (controller, replicas) => ({ ...controller, spec: { ...controller.spec, replicas } }),
-  },
+  scale: replicaScale(selectorOf),
   columns: [
     ...replicaColumns,
     ...containerColumns<ReplicationController>(({ spec }) => spec.template, 1),

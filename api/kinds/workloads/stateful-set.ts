@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
-import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
+import type { LabelSelector } from '../../meta/label-selector.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden, requiredValue, unsupported } from '../causes.ts';
@@ -153,11 +153,7 @@ export const statefulSetKind = defineKind<StatefulSet>({
       {},
     ),
   }),
-  scale: {
-    ...replicaScale,
-    selector: ({ spec }) => formatLabelSelector(spec.selector),
-    withReplicas: (set, replicas) => ({ ...set, spec: { ...set.spec, replicas } }),
-  },
+  scale: replicaScale(({ spec }) => spec.selector),
   columns: [
     nameColumn,
     textColumn(

@@ -3,6 +3,7 @@
  * or service account, and on each group, UID and extra value. Unsupported impersonation headers are rejected,
  * because ignoring them would run the request as the real user.
  */
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import {
   anonymousUser,
@@ -77,9 +78,5 @@ function listOf(header: string | undefined): string[] {
  * header names.
  */
 function keyOf(name: string): string {
-  try {
-    return decodeURIComponent(name);
-  } catch {
-    return name;
-  }
+  return tryOrUndefined(() => decodeURIComponent(name)) ?? name;
 }

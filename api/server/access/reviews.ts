@@ -27,40 +27,18 @@ export interface ReviewKind {
   namespaced?: true;
 }
 
+function reviewKind(group: string, kind: string, version = 'v1'): ReviewKind {
+  return { group, version, kind, plural: `${kind.toLowerCase()}s` };
+}
+
 export const reviewKinds: readonly ReviewKind[] = [
-  { group: 'authentication.k8s.io', version: 'v1', kind: 'TokenReview', plural: 'tokenreviews' },
-  { group: 'authentication.k8s.io', version: 'v1', kind: 'SelfSubjectReview', plural: 'selfsubjectreviews' },
-  {
-    group: 'authentication.k8s.io',
-    version: 'v1beta1',
-    kind: 'SelfSubjectReview',
-    plural: 'selfsubjectreviews',
-  },
-  {
-    group: 'authorization.k8s.io',
-    version: 'v1',
-    kind: 'SelfSubjectAccessReview',
-    plural: 'selfsubjectaccessreviews',
-  },
-  {
-    group: 'authorization.k8s.io',
-    version: 'v1',
-    kind: 'SubjectAccessReview',
-    plural: 'subjectaccessreviews',
-  },
-  {
-    group: 'authorization.k8s.io',
-    version: 'v1',
-    kind: 'LocalSubjectAccessReview',
-    plural: 'localsubjectaccessreviews',
-    namespaced: true,
-  },
-  {
-    group: 'authorization.k8s.io',
-    version: 'v1',
-    kind: 'SelfSubjectRulesReview',
-    plural: 'selfsubjectrulesreviews',
-  },
+  reviewKind('authentication.k8s.io', 'TokenReview'),
+  reviewKind('authentication.k8s.io', 'SelfSubjectReview'),
+  reviewKind('authentication.k8s.io', 'SelfSubjectReview', 'v1beta1'),
+  reviewKind('authorization.k8s.io', 'SelfSubjectAccessReview'),
+  reviewKind('authorization.k8s.io', 'SubjectAccessReview'),
+  { ...reviewKind('authorization.k8s.io', 'LocalSubjectAccessReview'), namespaced: true },
+  reviewKind('authorization.k8s.io', 'SelfSubjectRulesReview'),
 ];
 
 export function reviewKindOf(

@@ -4,6 +4,7 @@
  * expires. It also continues if an OpenID Connect provider revokes the token.
  */
 import type { Clock } from '../../../lib/clock.ts';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
@@ -56,11 +57,6 @@ export class TokenStreams {
   }
 
   #accepts(authorization: string): boolean {
-    try {
-      this.#authenticator.authenticate({ authorization });
-      return true;
-    } catch {
-      return false;
-    }
+    return tryOrUndefined(() => this.#authenticator.authenticate({ authorization })) !== undefined;
   }
 }

@@ -8,6 +8,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import { copyJson } from '../../../lib/json.ts';
 import { apiVersionOf, names, podAnnotation } from '../../kinds/names.ts';
 import { defaultPodSpec } from '../../kinds/pods/pod-defaults.ts';
@@ -50,12 +51,8 @@ function validPodSpec(
 ): Pod['spec'] | undefined {
   const { group, version, kind } = names.Pod;
   const { schema } = backend.kinds.byKind(group, version, kind)!;
-  let spec: Pod['spec'];
-  try {
-    spec = asPodSpec(taskSpec, written) as Pod['spec'];
-  } catch {
-    return undefined;
-  }
+  const spec = tryOrUndefined(() => asPodSpec(taskSpec, written) as Pod['spec']);
+  if (!spec) return undefined;
   const pod = { apiVersion: apiVersionOf(names.Pod), kind, metadata: { name: 'pod' }, spec } as AnyObject;
   schema.applyDefaults(pod);
   if (schema.validate(pod).length + schema.unknownFields(pod).length > 0) return undefined;

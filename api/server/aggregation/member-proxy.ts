@@ -23,22 +23,20 @@ import { flagOf } from '../../meta/query-values.ts';
 import { storedFormHeader } from '../../meta/stored-form.ts';
 import type { ResourceAttributes } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
-import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
+import {
+  type ApiRequest,
+  type ApiResponse,
+  type AuthenticatedRequest,
+  bytesResponse,
+  jsonResponse,
+} from '../http/request.ts';
 import { parseRequestPath, type ResourcePath } from '../http/request-path.ts';
 import { methodNotAllowed, noSuchResource } from '../http/routing-errors.ts';
 import { wantsNormalForm } from '../responses/negotiate.ts';
-import type { User } from '../user.ts';
-
-interface MemberRequest {
-  request: ApiRequest;
-  path: string;
-  query: URLSearchParams;
-  user: User;
-}
 
 const responseTimeoutMs = 10_000;
 
-export function memberPermission({ request, path, query, user }: MemberRequest): ResourceAttributes {
+export function memberPermission({ request, path, query, user }: AuthenticatedRequest): ResourceAttributes {
   if (request.method !== 'GET') throw methodNotAllowed(request.method);
   if (path === clustersPath)
     return {
@@ -55,7 +53,7 @@ export function memberPermission({ request, path, query, user }: MemberRequest):
 
 export async function handleMemberRequest(
   backend: Backend,
-  { request, path, query }: MemberRequest,
+  { request, path, query }: AuthenticatedRequest,
 ): Promise<ApiResponse> {
   if (path === clustersPath) return jsonResponse(200, { items: summaries(backend, query.get('namespace')) });
   const { name, apiPath, target } = parse(path);

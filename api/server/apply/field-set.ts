@@ -12,8 +12,7 @@
  * empty branches. The only exception is the root of an empty set.
  */
 
-import { parseBoundedJson } from '../../../lib/bounded-reader.ts';
-import { isJsonObject } from '../../../lib/json.ts';
+import { isJsonObject, tryParseJson } from '../../../lib/json.ts';
 
 export interface FieldSet {
   readonly [element: string]: FieldSet;
@@ -199,9 +198,6 @@ function isElement(element: string): boolean {
 }
 
 function isJson(text: string, accepts: (value: unknown) => boolean): boolean {
-  try {
-    return accepts(parseBoundedJson(text));
-  } catch {
-    return false;
-  }
+  const value = tryParseJson(text);
+  return value !== undefined && accepts(value);
 }

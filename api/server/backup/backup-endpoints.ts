@@ -14,11 +14,16 @@ import { flagOf } from '../../meta/query-values.ts';
 import type { RestoreReport } from '../../meta/restore-report.ts';
 import type { Backend } from '../call.ts';
 import { isDryRun } from '../http/parameters.ts';
-import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
+import {
+  type ApiRequest,
+  type ApiResponse,
+  type AuthenticatedRequest,
+  bytesResponse,
+  jsonResponse,
+} from '../http/request.ts';
 import { methodNotAllowed } from '../http/routing-errors.ts';
 import { kindId, storeKey, versionPrefix } from '../objects/keys.ts';
 import { scanPrefix } from '../objects/scan-prefix.ts';
-import type { User } from '../user.ts';
 import { type DecryptedBackup, decryptEntries } from './decrypt-entries.ts';
 import { planRestore, restore, storedNow } from './restore.ts';
 import type { RestorePlan } from './restore-plan.ts';
@@ -27,19 +32,13 @@ import { restoredVolumes } from './revived-volumes.ts';
 /** The maximum size of an uploaded backup file, in its compressed form. */
 const maxFileBytes = 1024 ** 3;
 
-interface RestoreRequest {
-  request: ApiRequest;
-  query: URLSearchParams;
-  user: User;
-}
-
 /**
  * Handles both paths of a restore. Throws ApiError BadRequest, before changing anything, if the file is not a
  * complete backup.
  */
 export async function handleRestore(
   backend: Backend,
-  { request, query, user }: RestoreRequest,
+  { request, query, user }: AuthenticatedRequest,
   scope: 'cluster' | 'namespace',
 ): Promise<ApiResponse> {
   if (request.method !== 'POST') throw methodNotAllowed(request.method);

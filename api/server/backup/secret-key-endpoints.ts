@@ -7,17 +7,11 @@ import { ApiError } from '../../meta/api-error.ts';
 import type { Backend } from '../call.ts';
 import { parseKeys, printKeys } from '../encryption/key-file.ts';
 import { secretKeysPath } from '../encryption/secret-keys.ts';
-import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
+import { type ApiResponse, type AuthenticatedRequest, bytesResponse, jsonResponse } from '../http/request.ts';
 import { methodNotAllowed } from '../http/routing-errors.ts';
-import { componentNames, type User } from '../user.ts';
+import { componentNames } from '../user.ts';
 
 export const secretKeysContentPath = `${secretKeysPath}/content`;
-
-interface KeysRequest {
-  request: ApiRequest;
-  path: string;
-  user: User;
-}
 
 /**
  * Returns whether another API server is downloading the Secret encryption keys. All API servers share one
@@ -26,13 +20,13 @@ interface KeysRequest {
  * The request has already been authenticated, and the API server's user name is enough to allow the download.
  * Any other user must be a cluster administrator.
  */
-export function isKeyExchange({ request, path, user }: KeysRequest): boolean {
+export function isKeyExchange({ request, path, user }: AuthenticatedRequest): boolean {
   return path === secretKeysContentPath && request.method === 'GET' && user.name === componentNames.apiServer;
 }
 
 export async function handleSecretKeys(
   { secretKeys, logger }: Backend,
-  keysRequest: KeysRequest,
+  keysRequest: AuthenticatedRequest,
 ): Promise<ApiResponse> {
   const { request, path, user } = keysRequest;
   const { method } = request;

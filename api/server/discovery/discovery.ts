@@ -6,8 +6,9 @@
 import { addToGroup } from '../../../lib/group-by.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
+import type { KindNames } from '../../kinds/traits.ts';
 import { workflowActions } from '../../kinds/workflows/workflow-state.ts';
-import { reviewKinds } from '../access/reviews.ts';
+import { type ReviewKind, reviewKinds } from '../access/reviews.ts';
 import type { GroupVersionKind } from '../admission/reviews/subject.ts';
 import { kindId } from '../objects/keys.ts';
 import { scaleKind } from '../objects/scale-object.ts';
@@ -27,15 +28,7 @@ interface DiscoveredSubresource {
  * A resource as listed in discovery: a stored kind, a resource of an aggregated API, or a create-only
  * resource that is not stored (reviews, plans, transactions).
  */
-export interface DiscoveredResource {
-  group: string;
-  version: string;
-  kind: string;
-  plural: string;
-  singular: string;
-  namespaced: boolean;
-  shortNames: readonly string[];
-  categories: readonly string[];
+export interface DiscoveredResource extends KindNames {
   verbs: readonly string[];
   subresources: readonly DiscoveredSubresource[];
 }
@@ -59,13 +52,7 @@ function resourceOf(kind: Discovered): DiscoveredResource {
   return 'subresources' in kind ? kind : { verbs: objectVerbs, ...kind, subresources: subresourcesOf(kind) };
 }
 
-function verbResource(given: {
-  group: string;
-  version: string;
-  kind: string;
-  plural: string;
-  namespaced?: true;
-}) {
+function verbResource(given: ReviewKind) {
   return {
     ...given,
     singular: given.kind.toLowerCase(),

@@ -9,6 +9,7 @@
 import { randomUUID } from 'node:crypto';
 import { open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { undefinedIfCode } from '../../../lib/errors.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { keyBytes, type SecretKey, secretKey } from './encrypted-value.ts';
 
@@ -37,10 +38,7 @@ export function parseKeys(text: string, file: string): SecretKey[] {
 
 /** Reads the keys from a key file. Returns an empty list if the file does not exist. */
 export async function readKeyFile(file: string): Promise<SecretKey[]> {
-  const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return '';
-    throw error;
-  });
+  const text = (await readFile(file, 'utf8').catch(undefinedIfCode('ENOENT'))) ?? '';
   return parseKeys(text, file);
 }
 

@@ -5,6 +5,7 @@
  * send names such as `system%3Aviewer`.
  */
 
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import { Memo } from '../../../lib/memo.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { pathSegmentError } from '../../meta/names.ts';
@@ -86,11 +87,7 @@ function segmentOf(written: string): string {
 
 /** Decodes percent-escapes. Returns undefined if they are malformed. */
 function unescaped(text: string): string | undefined {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => decodeURIComponent(text));
 }
 
 function versionPath(group: string, version: string, parts: string[], path: string): RequestPath {

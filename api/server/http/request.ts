@@ -93,3 +93,14 @@ export function bytesResponse(
 export function textResponse(status: number, text: string): ApiResponse {
   return bytesResponse(status, Buffer.from(text), { 'content-type': 'text/plain; charset=utf-8' });
 }
+
+/** A request for a path that is not a resource, such as `/backup`. */
+export interface PathRequest {
+  request: ApiRequest;
+  path: string;
+  query: URLSearchParams;
+}
+
+export interface AuthenticatedRequest extends PathRequest {
+  user: User;
+}

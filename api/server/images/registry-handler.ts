@@ -32,7 +32,12 @@ import { timestamp } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import { namespaceUidOf } from '../admission/stored-images.ts';
 import type { Backend } from '../call.ts';
-import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
+import {
+  type ApiRequest,
+  type ApiResponse,
+  type AuthenticatedRequest,
+  jsonResponse,
+} from '../http/request.ts';
 import { methodNotAllowed } from '../http/routing-errors.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { warningHeaders } from '../responses/object-response.ts';
@@ -49,7 +54,7 @@ import {
   requestRegistry,
 } from './registry-connection.ts';
 import { ensureRegistry, wantedCopies } from './registry-job.ts';
-import { contentPermission, type RegistryRequest } from './registry-permissions.ts';
+import { contentPermission } from './registry-permissions.ts';
 import {
   parseGarbagePath,
   parseRegistryPath,
@@ -60,7 +65,7 @@ import {
 import { hasSeveral, isMember, replicasOf } from './registry-replicas.ts';
 import { type CopyTarget, copyParts, copyPushedVersion, markReplicated } from './replica-copies.ts';
 
-interface RegistryCall extends RegistryRequest, RegistryPath {
+interface RegistryCall extends AuthenticatedRequest, RegistryPath {
   backend: Backend;
   namespaceUid: string;
 }
@@ -70,7 +75,7 @@ const singleCopyWarning =
   "the image is stored on only one node for now; an administrator can run 'gantry doctor'";
 const acceptManifests = { accept: manifestMediaTypes.join(', ') };
 
-export async function handleRegistry(backend: Backend, asked: RegistryRequest): Promise<ApiResponse> {
+export async function handleRegistry(backend: Backend, asked: AuthenticatedRequest): Promise<ApiResponse> {
   const { method } = asked.request;
   if (asked.path === registryRoot) {
     if (method !== 'GET' && method !== 'HEAD') throw methodNotAllowed(method);

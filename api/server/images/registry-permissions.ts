@@ -8,7 +8,7 @@ import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { ResourceAttributes } from '../access/authorize.ts';
-import type { ApiRequest } from '../http/request.ts';
+import type { AuthenticatedRequest } from '../http/request.ts';
 import { anonymousUser, nodeNameOf, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import {
@@ -18,15 +18,8 @@ import {
   type Repository,
 } from './registry-protocol.ts';
 
-export interface RegistryRequest {
-  request: ApiRequest;
-  path: string;
-  query: URLSearchParams;
-  user: User;
-}
-
 export function registryPermission(
-  { request: { method }, path, user }: RegistryRequest,
+  { request: { method }, path, user }: AuthenticatedRequest,
   { backend: { cache } }: { backend: { cache: WatchCache } },
 ): ResourceAttributes | 'granted' {
   if (user.name === anonymousUser.name) throw new ApiError('Unauthorized', 'Unauthorized');

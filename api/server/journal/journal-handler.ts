@@ -13,22 +13,15 @@ import { names } from '../../kinds/names.ts';
 import { countOf, flagOf } from '../../meta/query-values.ts';
 import type { ResourceAttributes } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
-import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
+import { type ApiResponse, type AuthenticatedRequest, bytesResponse } from '../http/request.ts';
 import { methodNotAllowed } from '../http/routing-errors.ts';
-import type { User } from '../user.ts';
 import { historyStartTime } from '../writes/former-namespaces.ts';
 import { readJournal } from './journal.ts';
 
 const pieceCharacters = 64 * 1024;
 const filters = ['namespace', 'kind', 'name', 'job', 'node'] as const;
 
-interface JournalRequest {
-  request: ApiRequest;
-  query: URLSearchParams;
-  user: User;
-}
-
-export function journalPermission({ request, query, user }: JournalRequest): ResourceAttributes {
+export function journalPermission({ request, query, user }: AuthenticatedRequest): ResourceAttributes {
   if (request.method !== 'GET') throw methodNotAllowed(request.method);
   const namespace = namespaceOf(query);
   const { group, plural } = names.Event;
@@ -41,7 +34,7 @@ function namespaceOf(query: URLSearchParams): string | undefined {
 
 export function handleJournal(
   { store, cache, grants, clock, journal }: Backend,
-  { query, user }: JournalRequest,
+  { query, user }: AuthenticatedRequest,
 ): ApiResponse {
   const namespace = namespaceOf(query);
   const nowMs = clock.now();

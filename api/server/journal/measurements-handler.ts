@@ -21,29 +21,22 @@ import { splitKey } from '../../meta/object-meta.ts';
 import { badParameter, countOf, durationMsOf } from '../../meta/query-values.ts';
 import type { ResourceAttributes } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
-import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
+import { type ApiResponse, type AuthenticatedRequest, jsonResponse } from '../http/request.ts';
 import { methodNotAllowed } from '../http/routing-errors.ts';
-import type { User } from '../user.ts';
 import { historyStartTime } from '../writes/former-namespaces.ts';
 import { downsample } from './measured-block.ts';
 import { readMeasured, storageOf } from './read-measurements.ts';
 
 const dayMs = 86_400_000;
 
-interface MeasurementsRequest {
-  request: ApiRequest;
-  query: URLSearchParams;
-  user: User;
-}
-
-export function measurementsPermission({ request, query, user }: MeasurementsRequest): ResourceAttributes {
+export function measurementsPermission({ request, query, user }: AuthenticatedRequest): ResourceAttributes {
   if (request.method !== 'GET') throw methodNotAllowed(request.method);
   return { user, ...readPermissionFor(parseMeasurementsQuery(query)) };
 }
 
 export async function handleMeasurements(
   { cache, store, grants, clock }: Backend,
-  { query, user }: MeasurementsRequest,
+  { query, user }: AuthenticatedRequest,
 ): Promise<ApiResponse> {
   const asked = parseMeasurementsQuery(query);
   const toMs = countOf(query, 'to') ?? clock.now();

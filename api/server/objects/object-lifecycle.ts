@@ -10,7 +10,7 @@ import { sameJson } from '../../../lib/json.ts';
 import type { Random } from '../../../lib/random.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
-import { ApiError, type Cause } from '../../meta/api-error.ts';
+import { ApiError, type Cause, causeIf, type ErrorDetails } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { isOwnKind } from './field-validation.ts';
 import { kindId } from './keys.ts';
@@ -140,14 +140,8 @@ export function deletionCauses(next: AnyObject, old: AnyObject): Cause[] {
   if (old.metadata.deletionTimestamp === undefined) return [];
   const before = old.metadata.finalizers ?? [];
   const added = (next.metadata.finalizers ?? []).filter((finalizer) => !before.includes(finalizer));
-  if (added.length === 0) return [];
-  return [
-    {
-      field: 'metadata.finalizers',
-      message: `no new finalizers can be added if the object is being deleted, found new finalizers ${JSON.stringify(added)}`,
-      reason: 'FieldValueForbidden',
-    },
-  ];
+  const message = `no new finalizers can be added if the object is being deleted, found new finalizers ${JSON.stringify(added)}`;
+  return causeIf('metadata.finalizers', added.length > 0 && message, 'FieldValueForbidden');
 }
 
 /** Returns whether a terminating object can be removed: its grace period is zero and it has no finalizers. */
@@ -243,16 +237,13 @@ export function checkPreconditions(
   }
 }
 
+function detailsOf({ group, plural }: { group: string; plural: string }, name: string): ErrorDetails {
+  return { name, group, kind: plural };
+}
+
 export function conflict(resource: { group: string; plural: string }, name: string, why: string): ApiError {
-  return new ApiError(
-    'Conflict',
-    `Operation cannot be fulfilled on ${qualified(resource)} ${JSON.stringify(name)}: ${why}`,
-    {
-      name,
-      group: resource.group,
-      kind: resource.plural,
-    },
-  );
+  const message = `Operation cannot be fulfilled on ${qualified(resource)} ${JSON.stringify(name)}: ${why}`;
+  return new ApiError('Conflict', message, detailsOf(resource, name));
 }
 
 /** Returns the error for a write that a rule of the cluster refuses. `causes` names the fields that break the rule. */
@@ -262,19 +253,14 @@ export function forbiddenWrite(
   { why, causes }: { why: string; causes?: Cause[] },
 ): ApiError {
   return new ApiError('Forbidden', `${qualified(resource)} ${JSON.stringify(name)} is forbidden: ${why}`, {
-    name,
-    group: resource.group,
-    kind: resource.plural,
+    ...detailsOf(resource, name),
     ...(causes && { causes }),
   });
 }
 
 export function notFound(resource: { group: string; plural: string }, name: string): ApiError {
-  return new ApiError('NotFound', `${qualified(resource)} ${JSON.stringify(name)} not found`, {
-    name,
-    group: resource.group,
-    kind: resource.plural,
-  });
+  const message = `${qualified(resource)} ${JSON.stringify(name)} not found`;
+  return new ApiError('NotFound', message, detailsOf(resource, name));
 }
 
 /** Returns the resource name as used in messages, such as `jobs.gantry.dev` or `nodes`. */

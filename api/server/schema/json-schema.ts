@@ -54,9 +54,7 @@ export function memberSchema(schema: JsonSchema, name: string): JsonSchema | und
 /** Memoizes a function by schema identity. This is safe because schemas are immutable. */
 export function oncePerSchema<T>(workOut: (schema: JsonSchema) => T): (schema: JsonSchema) => T {
   const known = new WeakMap<JsonSchema, T>();
-  return (schema) => {
-    return getOrCreate(known, schema, () => workOut(schema));
-  };
+  return (schema) => getOrCreate(known, schema, () => workOut(schema));
 }
 
 type Change = (node: JsonSchema) => JsonSchema;
@@ -69,9 +67,7 @@ export function mapSchema(schema: JsonSchema, change: Change): JsonSchema {
 /** Returns a copy of the schema with `change` applied to its direct children. */
 function mapParts(schema: JsonSchema, change: Change): JsonSchema {
   const copy: JsonSchema = { ...schema };
-  if (copy.properties) {
-    copy.properties = mapValues(copy.properties, (member) => change(member));
-  }
+  if (copy.properties) copy.properties = mapValues(copy.properties, (member) => change(member));
   if (copy.items) copy.items = change(copy.items);
   if (isJsonObject(copy.additionalProperties)) copy.additionalProperties = change(copy.additionalProperties);
   if (copy.anyOf) copy.anyOf = copy.anyOf.map(change);

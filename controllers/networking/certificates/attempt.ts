@@ -10,6 +10,7 @@ import { Secret } from '../../../api/kinds/resources.ts';
 import { splitKey } from '../../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../../client/client.ts';
 import { parseBoundedJson } from '../../../lib/bounded-reader.ts';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import { sha256Hex } from '../../../lib/sha256.ts';
 
 /** The type of the Secrets that hold the state of pending certificate orders. */
@@ -52,11 +53,7 @@ export function attemptKey(secret: string): Required<ObjectKey> {
 export function readAttempt(secret: Secret | undefined): Attempt | undefined {
   if (secret?.type !== attemptType) return undefined;
   const text = (name: string): string => Buffer.from(secret.data?.[name] ?? '', 'base64').toString();
-  try {
-    return { ...parseBoundedJson<Attempt>(text('state')), key: text('tls.key') };
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => ({ ...parseBoundedJson<Attempt>(text('state')), key: text('tls.key') }));
 }
 
 /**

@@ -8,7 +8,7 @@ import { withRetry, withStop } from '../../../api/kinds/workflows/actions.ts';
 import { expandedJobBytes, jsonBytes, maxRunBytes } from '../../../api/kinds/workflows/run-size.ts';
 import type { Values } from '../../../api/kinds/workflows/values.ts';
 import { definitionOf } from '../../../api/kinds/workflows/workflow-state.ts';
-import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { controllerOf, type ObjectMeta, ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../../client/client.ts';
 import { mapInSlices } from '../../../lib/in-turns.ts';
@@ -61,13 +61,8 @@ export async function listChildren(run: Run, client: Client): Promise<Map<RunSte
 
 /** Reads a step's child from the API server. Returns undefined if there is none. */
 export async function readChild(run: Run, step: RunStep, client: Client): Promise<Child | undefined> {
-  try {
-    const child = await client.get(childResource(step), childMetadata(run, step));
-    return isChildOf(run, child) ? child : undefined;
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  }
+  const child = await client.get(childResource(step), childMetadata(run, step)).catch(undefinedIfNotFound);
+  return child && isChildOf(run, child) ? child : undefined;
 }
 
 /**

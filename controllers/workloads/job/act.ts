@@ -9,7 +9,7 @@
 import { orphanedWorkloads } from '../../../api/kinds/jobs/orphaned-pods.ts';
 import { annotatedWorkload } from '../../../api/kinds/pods/pod-owner.ts';
 import { Job, type Resource, Task } from '../../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client, DeleteParameters, Draft, Write } from '../../../client/client.ts';
 import { allDone } from '../../../lib/all-done.ts';
@@ -376,14 +376,9 @@ export async function deleteJob<T extends KubeObject>(
     // its TTL.
     ...(resourceVersion === undefined ? {} : { resourceVersion }),
   };
-  try {
-    // The job of an orphaned StatefulSet may still own its claims, which must outlive it.
-    const propagationPolicy = orphanedWorkloads({ metadata }).length > 0 ? 'Orphan' : 'Background';
-    const parameters: DeleteParameters = { preconditions, propagationPolicy };
-    await client.delete(resource, metadata, parameters);
-  } catch (error) {
-    if (!hasReason(error, 'NotFound')) throw error;
-  }
+  // The job of an orphaned StatefulSet may still own its claims, which must outlive it.
+  const propagationPolicy = orphanedWorkloads({ metadata }).length > 0 ? 'Orphan' : 'Background';
+  await client.delete(resource, metadata, { preconditions, propagationPolicy }).catch(undefinedIfNotFound);
 }
 
 export function draftOf(stored: Job, action: CreateTask): Draft<Task> {

@@ -7,7 +7,7 @@
 import type { ProviderCall } from '../../../../api/kinds/autoscaling/node-pool.ts';
 import { systemNamespace } from '../../../../api/kinds/names.ts';
 import { Secret } from '../../../../api/kinds/resources.ts';
-import { hasReason } from '../../../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { readBody } from '../../../../api/meta/bounded-body.ts';
 import type { Client } from '../../../../client/client.ts';
 import { messageOf } from '../../../../lib/errors.ts';
@@ -56,10 +56,8 @@ export async function callProviderWebhook({
 async function tokenFor({ url, secret: name }: Webhook, client: Client): Promise<string | undefined> {
   if (name === undefined) return undefined;
   const where = `secret ${systemNamespace}/${name}`;
-  const secret = await client.get(Secret, { namespace: systemNamespace, name }).catch((error: unknown) => {
-    if (hasReason(error, 'NotFound')) throw new Error(`${where} not found`);
-    throw error;
-  });
+  const secret = await client.get(Secret, { namespace: systemNamespace, name }).catch(undefinedIfNotFound);
+  if (!secret) throw new Error(`${where} not found`);
   const read = (key: string): string =>
     Buffer.from(secret.data?.[key] ?? '', 'base64')
       .toString()

@@ -1,7 +1,7 @@
 /** Sends a message to a receiver in the receiver's format: email, webhook or Alertmanager. */
 import type { Receiver } from '../../../../api/kinds/alerts/receiver.ts';
 import { Secret } from '../../../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
 import type { Client } from '../../../../client/client.ts';
 import type { Outgoing } from '../../../toolkit/outgoing/outgoing.ts';
@@ -65,10 +65,8 @@ async function secretOf(
   { namespace, client }: SendContext,
 ): Promise<Record<string, string>> {
   if (name === undefined) return {};
-  const secret = await client.get(Secret, { namespace, name }).catch((error: unknown) => {
-    if (!hasReason(error, 'NotFound')) throw error;
-    throw new ApiError('NotFound', `Secret ${namespace}/${name} not found`);
-  });
+  const secret = await client.get(Secret, { namespace, name }).catch(undefinedIfNotFound);
+  if (!secret) throw new ApiError('NotFound', `Secret ${namespace}/${name} not found`);
   return decodeSecretValues(secret);
 }
 

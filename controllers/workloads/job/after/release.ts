@@ -11,7 +11,6 @@ import { dependenciesCondition, waitingForDependency } from '../../../../api/kin
 import type { Job } from '../../../../api/kinds/resources.ts';
 import { settingsAnnotation } from '../../../../api/kinds/tasks/config-pins.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../../../api/meta/conditions.ts';
-import { getOrCreate } from '../../../../lib/maps.ts';
 import { templateHash } from '../task-template.ts';
 
 type Template = Job['spec']['template'];
@@ -25,7 +24,9 @@ const releasedJobs = new WeakMap<Job, Job>();
 export function releasedVersion(job: Job): Job {
   const { spec, status } = job;
   if (!spec.after?.length || !status.released) return job;
-  return getOrCreate(releasedJobs, job, () => withTemplate(job, status.released.template));
+  const copy = releasedJobs.get(job) ?? withTemplate(job, status.released.template);
+  releasedJobs.set(job, copy);
+  return copy;
 }
 
 /** Returns whether the status holds the result of `decideRelease` for the job's current spec. */
