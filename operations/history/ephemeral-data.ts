@@ -1,9 +1,18 @@
 /**
  * Lists the ephemeral volumes that an undo or a rollback deletes by replacing their tasks. They are not retained,
- * because a volume that outlives its claim would not count against the namespace's quota.
+ * because a volume that outlives its claim would not count against the namespace's quota. Also lists the volumes that
+ * it cannot bring back.
  */
+
 import { loweredRunLimitNote } from '../../api/kinds/jobs/run-retention.ts';
-import { ConfigMap, HorizontalPodAutoscaler, Job, Secret } from '../../api/kinds/resources.ts';
+import { templateClaimNames } from '../../api/kinds/jobs/scaled-claims.ts';
+import {
+  ConfigMap,
+  HorizontalPodAutoscaler,
+  Job,
+  PersistentVolumeClaim,
+  Secret,
+} from '../../api/kinds/resources.ts';
 import { parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
 import { claimTemplateOf } from '../../api/kinds/tasks/volume-references.ts';
 import { undefinedIf } from '../../api/meta/api-error.ts';
@@ -12,6 +21,7 @@ import { type AnyObject, controllerOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { uncheckedNote } from '../../client/unchecked-note.ts';
 import { sameJson } from '../../lib/json.ts';
+import { someNames } from '../../lib/name-list.ts';
 
 export interface Change {
   /** The object as it is, or undefined if it was deleted. */
@@ -42,7 +52,32 @@ export function ephemeralVolumeNotes({ now, wanted }: Change): string[] {
 }
 
 export async function endingVolumeNotes(client: Client, change: Change): Promise<string[]> {
-  return [...ephemeralVolumeNotes(change), ...(await dependentVolumeNotes(client, change))];
+  return [
+    ...ephemeralVolumeNotes(change),
+    ...(await dependentVolumeNotes(client, change)),
+    ...(await lostClaimNotes(client, change)),
+  ];
+}
+
+/** Returns a note if the change brings back replicas whose claims have been deleted. */
+async function lostClaimNotes(client: Client, { now, wanted }: Change): Promise<string[]> {
+  const lost = new Set(templateClaimNames(wanted));
+  for (const name of now ? templateClaimNames(now) : []) lost.delete(name);
+  if (lost.size === 0) return [];
+  const { namespace } = wanted.metadata;
+  const claims = await client.list(PersistentVolumeClaim, { namespace }).catch(undefinedIf('Forbidden'));
+  if (!claims) return [uncheckedNote(PersistentVolumeClaim, 'whether the replicas still have their data')];
+  // With whenDeleted: Delete, the deleted job owns the claims, and the garbage collector may not have reached them yet.
+  for (const { metadata } of claims.items)
+    if (
+      !metadata.deletionTimestamp &&
+      (now || !metadata.ownerReferences?.some(({ kind }) => kind === Job.kind))
+    )
+      lost.delete(metadata.name);
+  if (lost.size === 0) return [];
+  return [
+    `warning: replicas start with new volumes, because their claims are gone or being deleted (${someNames([...lost])}); only a backup or a retained volume has the earlier data`,
+  ];
 }
 
 /** Returns notes on the ephemeral volumes of the jobs that a changed ConfigMap, Secret or autoscaler affects. */

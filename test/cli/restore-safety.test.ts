@@ -126,6 +126,16 @@ describe.each([
   );
 });
 
+it.each([
+  ['delete sts/w', 'whenDeleted: Delete', 'data-w-0, data-w-1'],
+  ['scale sts/w --replicas 1', 'whenScaled: Delete', 'data-w-1'],
+  ['delete sts/w', 'whenDeleted: Retain', undefined],
+])('an undo of %s with %s names the claims that are lost', async (command, policy, lost) => {
+  await succeed('apply -f -', withClaims(2, policy));
+  await succeed(command);
+  expect(/new volumes.*\((.*)\)/.exec(await succeed('undo sts/w'))?.[1]).toBe(lost);
+});
+
 it('a scale-down that the user asks for still deletes claims', async () => {
   await succeed('apply -f -', withClaims(2, 'whenScaled: Delete'));
   await succeed('scale sts/w --replicas 1');

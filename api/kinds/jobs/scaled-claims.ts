@@ -50,6 +50,14 @@ function scaledClaimsOf(workload: AnyObject): ScaledClaims | undefined {
   };
 }
 
+/** Returns the names of the claims that a workload's templates give the fewest replicas that its spec allows. */
+export function templateClaimNames(workload: AnyObject): string[] {
+  const { prefixes = [], firstIndex = 0, replicas = 0 } = scaledClaimsOf(workload) ?? {};
+  return prefixes.flatMap((prefix) =>
+    Array.from({ length: replicas }, (_, at) => `${prefix}${firstIndex + at}`),
+  );
+}
+
 export function deletesClaimsWhenScaled(workload: AnyObject): boolean {
   return scaledClaimsOf(workload)?.deletes ?? false;
 }
