@@ -51,7 +51,13 @@ const data = { holds: 'data' } as const;
 const taskData = { ...data, ...returned, usedByTasks: 'current' } as const;
 const taskConfig = { ...appConfig, usedByTasks: 'pinned' } as const;
 const run = { holds: 'run' } as const;
-const task = { ...basic, ...run, template: { type: 'Task', path: 'spec' }, history: false } as const;
+const task = {
+  ...basic,
+  ...run,
+  template: { type: 'Task', path: 'spec' },
+  member: 'serving',
+  history: false,
+} as const;
 const podSubresources = [
   'attach',
   'ephemeralcontainers',

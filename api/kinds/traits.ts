@@ -52,7 +52,7 @@ export interface Traits {
   health: string;
   /**
    * How an object counts in the health of its application. A `serving` member passes on its state. A `supporting` one
-   * can only degrade the application. Runs do not count, because the release reports a failed migration.
+   * can only degrade the application. So can runs and other kinds, but those are skipped if the user may not list them.
    */
   member: 'serving' | 'supporting' | undefined;
   network: NetworkTrait | undefined;

@@ -3,8 +3,10 @@
  * object has a problem, the reason.
  */
 
-import { names } from '../../api/kinds/names.ts';
-import { ConfigMap, Event, Secret } from '../../api/kinds/resources.ts';
+import { memberKey, memberOf } from '../../api/kinds/applications/application-state.ts';
+import { isKind } from '../../api/kinds/health/related.ts';
+import { names, storedReference } from '../../api/kinds/names.ts';
+import { Application, ConfigMap, Event, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type Health, isProblem, whyCell } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -73,7 +75,7 @@ async function shownObjects(session: Session, query: Query): Promise<TreeNode[]>
   const statusIndex = columns.findIndex(({ name }) => name === 'Status');
   return rows.map(({ object, cells }) => ({
     name: shownName(query.resource, object.metadata.name),
-    object,
+    object: { ...object, apiVersion: query.resource.apiVersion, kind: query.resource.kind },
     status: String(cells[statusIndex] ?? ''),
   }));
 }
@@ -81,7 +83,7 @@ async function shownObjects(session: Session, query: Query): Promise<TreeNode[]>
 /** Dependent objects, keyed by the uid of their owner. */
 type Owned = Map<string, TreeNode[]>;
 
-/** Returns all objects that have owners, in one namespace or in all namespaces. */
+/** Returns all objects that have owners or belong to an application, in one namespace or in all namespaces. */
 async function ownedObjects(session: Session, namespace: string | undefined): Promise<Owned> {
   // List only the resources that support watch. The other resources are computed on request rather than
   // stored. Also skip Pods, because they duplicate Tasks, and skip Events, because they have no owners.
@@ -99,7 +101,12 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
   const owned: Owned = new Map();
   // Deduplicate by uid, because a kind served in several API versions is listed once per version.
   const byUid = new Map(lists.flat().map((node) => [node.object.metadata.uid, node]));
+  const byKey = new Map(lists.flat().map((node) => [memberKey(memberOf(node.object)), node]));
   for (const node of byUid.values()) {
+    for (const member of (isKind(node.object, Application) && node.object.status.objects) || []) {
+      const found = byKey.get(memberKey(storedReference(member)));
+      if (found) addToGroup(owned, node.object.metadata.uid ?? '', found);
+    }
     for (const { uid } of node.object.metadata.ownerReferences ?? []) {
       addToGroup(owned, uid, node);
     }

@@ -2,6 +2,7 @@
 
 import { traitsOf } from '../../api/kinds/names.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { checkRewind, storeProtections } from '../../client/rewind-check.ts';
 import { isHook } from '../../controllers/applications/remove-objects.ts';
 import { applyManifestObjects } from '../apply/apply-group.ts';
@@ -98,6 +99,13 @@ export function isRun({ object }: Pick<DesiredObject, 'object'>): boolean {
   return traitsOf(object).holds === 'run' || (isGantryJob(object) && object.spec?.['type'] === 'Batch');
 }
 
+/** Returns whether an application is complete without the object. A Pod that always restarts never finishes. */
+export function isTemporary(object: AnyObject): boolean {
+  const isEndless =
+    traitsOf(object).template?.type === 'Task' && (object.spec?.['restartPolicy'] ?? 'Always') === 'Always';
+  return isHook(object) || (isRun({ object }) && !isEndless);
+}
+
 /** Returns whether an object can be applied again without repeating work, such as a migration, or touching data. */
 export function isRestorable(one: Pick<DesiredObject, 'object'>): boolean {
   return traitsOf(one.object).holds === 'settings' && !isRun(one) && !isHook(one.object);
@@ -124,7 +132,7 @@ export async function restoreObjects(
       continue;
     }
     await storeProtections(client, protections);
-    if (change.now) notes.push(...(await endingVolumeNotes(client, change)));
+    notes.push(...(await endingVolumeNotes(client, change)));
     for (const note of notes) onProgress(note);
     const metadata = { ...object.metadata, annotations: amended?.metadata.annotations };
     applied.push(

@@ -27,7 +27,7 @@ import { isJsonObject, sameJson } from '../../lib/json.ts';
 import { generatedManifest } from '../apply/manifest.ts';
 import { type DesiredObject, desiredObjects } from '../apply/manifest-objects.ts';
 import { type AppAccess, changeStatus } from './app-access.ts';
-import { isRun } from './apply-release.ts';
+import { isTemporary } from './apply-release.ts';
 import { urlsOf } from './urls.ts';
 
 const keptReleases = 10;
@@ -72,7 +72,7 @@ export async function beginRelease(
     const members = [
       ...adopted,
       ...(status.objects ?? []),
-      ...objects.map((object) => ({ ...memberOf(object), ...(isRun({ object }) && { run: true }) })),
+      ...objects.map((object) => ({ ...memberOf(object), run: isTemporary(object) })),
     ];
     status.objects = uniqueMembers(members);
     also?.(status);

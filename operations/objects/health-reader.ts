@@ -1,4 +1,5 @@
 /** Derives the health of objects, and reads the related objects that this needs. */
+import { needsOnlyMetadata, optionalKindsOf } from '../../api/kinds/health/applications.ts';
 import { type ControllersStatus, controllersStatusPath } from '../../api/kinds/health/evidence.ts';
 import {
   type Health,
@@ -7,9 +8,11 @@ import {
   relatedIn,
   relatedKindsOf,
 } from '../../api/kinds/health/health.ts';
-import { hasReason, undefinedIf } from '../../api/meta/api-error.ts';
+import type { Resource } from '../../api/kinds/resources.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { listMetadata } from './list-metadata.ts';
 
 export type HealthReader = (object: KubeObject) => Promise<Health | undefined>;
 
@@ -19,14 +22,30 @@ export function healthReader(
   nowMs: number,
   derive: (object: KubeObject, related: Related) => Health | undefined = healthOf,
 ): HealthReader {
-  const known = new Map<string, Related>();
+  const lists = new Map<string, Promise<KubeObject[] | undefined>>();
+  const indexes = new Map<string, Related>();
   let controllers: ControllersStatus | undefined;
   return async (object) => {
     controllers ??= await readControllersStatus(client);
-    const key = `${object.metadata.namespace} ${relatedKindsOf(object).map(({ group, kind }) => `${group}/${kind}`)}`;
-    const related = known.get(key) ?? (await readRelated(client, object, nowMs));
-    known.set(key, related);
-    return derive(object, { ...related, ...controllers });
+    const { namespace } = object.metadata;
+    const keyOf = ({ group, kind }: Resource<KubeObject>): string => `${namespace} ${group}/${kind}`;
+    const required = relatedKindsOf(object);
+    const kinds = [...new Set([...required, ...optionalKindsOf(object)])];
+    for (const kind of kinds)
+      if (!lists.has(keyOf(kind))) lists.set(keyOf(kind), list(client, kind, namespace));
+    const found = await Promise.all(kinds.map((kind) => lists.get(keyOf(kind))));
+    const hasRead = (kind: Resource<KubeObject>): boolean => found[kinds.indexOf(kind)] !== undefined;
+    // Pass no related objects instead of an empty list, so that those the user may not read do not count as missing.
+    if (!required.every(hasRead)) return derive(object, { nowMs, ...controllers });
+    const key = kinds.map(keyOf).join();
+    const related =
+      indexes.get(key) ??
+      relatedIn(
+        found.flatMap((items) => items ?? []),
+        nowMs,
+      );
+    indexes.set(key, related);
+    return derive(object, { ...related, ...controllers, hasRead });
   };
 }
 
@@ -35,20 +54,18 @@ export async function readControllersStatus(client: Pick<Client, 'raw'>): Promis
   return (await client.raw(controllersStatusPath).catch(undefinedIf('NotFound', 'Forbidden'))) ?? {};
 }
 
-async function readRelated(client: Client, object: KubeObject, nowMs: number): Promise<Related> {
-  const { namespace } = object.metadata;
-  const scope = namespace === undefined ? {} : { namespace };
-  try {
-    const lists = await Promise.all(
-      relatedKindsOf(object).map(async (resource) => {
-        const { apiVersion, kind } = resource;
-        return (await client.list(resource, scope)).items.map((item) => ({ ...item, apiVersion, kind }));
-      }),
-    );
-    return relatedIn(lists.flat(), nowMs);
-  } catch (error) {
-    // Return no related objects instead of an empty list, so that those the user may not read do not count as missing.
-    if (hasReason(error, 'Forbidden')) return { nowMs };
-    throw error;
-  }
+async function list(
+  client: Client,
+  resource: Resource<KubeObject>,
+  namespace: string | undefined,
+): Promise<KubeObject[] | undefined> {
+  const { apiVersion, kind } = resource;
+  const listing = needsOnlyMetadata(resource)
+    ? listMetadata(client, resource, { namespace })
+    : client.list(resource, { namespace });
+  return (await listing.catch(undefinedIf('Forbidden')))?.items.map((item) => ({
+    ...item,
+    apiVersion,
+    kind,
+  }));
 }

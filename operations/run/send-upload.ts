@@ -1,8 +1,8 @@
 /** Creates the Upload objects of a packed directory that the namespace does not have yet. */
+
 import { Upload } from '../../api/kinds/resources.ts';
 import { undefinedIf } from '../../api/meta/api-error.ts';
-import type { KubeObject } from '../../api/meta/object-meta.ts';
-import { collectionPath } from '../../client/resource-path.ts';
+import { listMetadata } from '../objects/list-metadata.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';
 import type { PackedUpload, UploadPart } from './pack-upload.ts';
 
@@ -16,16 +16,14 @@ interface Destination extends NamespaceScope {
   signal?: AbortSignal;
 }
 
-const metadataOnly = 'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1';
-
 /** Returns the number of bytes sent. */
 export async function sendUpload(
   { client, namespace, signal }: Destination,
   { objects }: PackedUpload,
   onProgress: (progress: UploadProgress) => void = () => {},
 ): Promise<number> {
-  const list = await client.raw(collectionPath(Upload, namespace), { accept: metadataOnly, signal });
-  const stored = new Set((list as { items: KubeObject[] }).items.map(({ metadata }) => metadata.name));
+  const list = await listMetadata(client, Upload, { namespace, signal });
+  const stored = new Set(list.items.map(({ metadata }) => metadata.name));
   const missing = objects.filter(({ name }) => !stored.has(name));
   const missingBytes = missing.reduce((sum, part) => sum + bytesOf(part), 0);
   let sentBytes = 0;

@@ -68,7 +68,12 @@ export class ObjectGraph {
     this.nowMs = nowMs;
     this.#options = options;
     this.#read = new Set(kinds.map(typeOf));
-    this.#related = { nowMs, controllersDownSince, objects: new RelatedObjects(objects) };
+    this.#related = {
+      nowMs,
+      controllersDownSince,
+      objects: new RelatedObjects(objects),
+      hasRead: (kind, from) => this.#covers(kind, from),
+    };
     this.#byScope = groupBy(objects, scopeOf);
   }
 

@@ -101,7 +101,9 @@ const memberShape = closedObject({
   namespace: optional(text('The namespace of the object. Unset if it is cluster-scoped.')),
   name: text('The name of the object.'),
   run: optional(
-    flag('Whether the object is a run, such as a migration, which may be deleted once it has finished.'),
+    flag(
+      'Whether the object is a hook or a run, such as a migration, which may be deleted once it has finished.',
+    ),
   ),
   kept: optional(text('Why the object is still listed, although the running release does not have it.')),
 });

@@ -73,7 +73,6 @@ const rules: Readonly<Record<BuiltinNames['traits']['health'], Rule>> = {
   application: [
     (application: Application, related) => applicationHealth(application, related, healthOf),
     ...memberKinds,
-    Task,
   ],
   node: [nodeHealth],
   nodePool: [nodePoolHealth, Node],
@@ -139,7 +138,7 @@ function awaitsController(object: AnyObject): boolean {
 export function relatedKindsOf(type: TypeMeta | KubeObject): Resource<KubeObject>[] {
   // A given application needs only the kinds that it has, so its reader needs no permission for the others.
   if ('metadata' in type && isKind(type, Application)) {
-    const own = [...new Set(observedMembers(type).map(({ resource }) => resource))];
+    const own = [...new Set(observedMembers(type).flatMap(({ resource, role }) => (role ? resource : [])))];
     return [...new Set([Job, ...own, ...own.flatMap(relatedKindsOf)])];
   }
   const [, ...kinds] = ruleOf(type);

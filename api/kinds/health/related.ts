@@ -12,6 +12,8 @@ export interface Related extends ControllersStatus {
   nowMs: number;
   /** The related objects. If unset, health is derived from the object alone, and may not name the cause. */
   objects?: RelatedObjects;
+  /** Returns whether `objects` covers one of the `optionalKindsOf` an object. */
+  hasRead?(kind: Resource<KubeObject>, from: KubeObject): boolean;
 }
 
 /** Indexes the objects in linear time. One result serves any object. */

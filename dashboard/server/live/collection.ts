@@ -18,6 +18,7 @@ export interface CollectionQuery extends Selection {
   resource: ApiResource;
   /** Whether to also read the columns of `gantry get`. This costs the API server much more. */
   asTable?: boolean;
+  metadataOnly?: boolean;
   /** Whether to list repeatedly instead of watching. */
   isPolled?: boolean;
   /** The namespaces to leave out. */
@@ -74,7 +75,11 @@ export function watchCollection(
       received += length;
       onSize(Math.max(bytes, received));
     });
-    const listed = await (query.asTable ? listTable : listObjects)(client, selected, reader);
+    const listed = await (query.asTable || query.metadataOnly ? listTable : listObjects)(
+      client,
+      selected,
+      reader,
+    );
     bytes = received;
     return listed;
   });
@@ -168,7 +173,7 @@ async function listObjects(client: Client, query: CollectionQuery, reader: Reade
 }
 
 async function listTable(client: Client, query: CollectionQuery, reader: Reader): Promise<Listing> {
-  const whole = { ...query, wholeObjects: true };
+  const whole = { ...query, wholeObjects: !query.metadataOnly };
   try {
     const { columns, rows, resourceVersion } = await fetchTable({ client: reader }, whole);
     return {

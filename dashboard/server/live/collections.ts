@@ -247,6 +247,7 @@ function watchKey(viewer: AuthenticatedViewer, query: CollectionQuery): string {
     labelSelector,
     fieldSelector,
     asTable,
+    query.metadataOnly,
     isPolled,
   ]);
 }

@@ -6,6 +6,7 @@ import {
   combineLatestWith,
   concat,
   defer,
+  distinctUntilChanged,
   ignoreElements,
   map,
   type Observable,
@@ -16,6 +17,7 @@ import {
   switchMap,
   throttle,
 } from 'rxjs';
+import { memberKinds, needsOnlyMetadata, optionalKindsOf } from '../../../api/kinds/health/applications.ts';
 import type { ControllersStatus } from '../../../api/kinds/health/evidence.ts';
 import {
   type Health,
@@ -31,6 +33,7 @@ import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../../api/meta/object-meta.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { groupBy } from '../../../lib/group-by.ts';
+import { sameJson } from '../../../lib/json.ts';
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { after } from '../../../operations/watch/streams.ts';
 import { withoutProgramText } from '../../../operations/why/redaction.ts';
@@ -101,8 +104,36 @@ export function watchRelated(
         namespace,
       }),
     ),
-    combineLatestWith(watchControllers(context)),
-    map(([sources, controllers]) => ({ ...sources, ...controllers })),
+    combineLatestWith(watchOptional(context, types, namespace), watchControllers(context)),
+    map(([{ readable, refused }, optional, controllers]) => ({
+      readable: [...readable, ...optional],
+      refused,
+      ...controllers,
+    })),
+  );
+}
+
+/** Watches the further kinds that the applications have, if `types` includes applications. */
+function watchOptional(
+  context: ViewContext,
+  types: readonly string[],
+  namespace: string | undefined,
+): Observable<Collection[]> {
+  if (!types.includes('applications')) return of([]);
+  return watchTypes(context, ['applications'], { namespace }).pipe(
+    map(({ readable }) =>
+      [...new Set(objectsOf(readable).flatMap(optionalKindsOf))].filter(
+        (kind) => !memberKinds.includes(kind),
+      ),
+    ),
+    distinctUntilChanged((before, now) => sameJson(before, now)),
+    switchMap((kinds) =>
+      combineLatest([
+        watchTypes(context, kinds.filter(needsOnlyMetadata).map(typeOf), { namespace, metadataOnly: true }),
+        watchTypes(context, kinds.filter((kind) => !needsOnlyMetadata(kind)).map(typeOf), { namespace }),
+      ]),
+    ),
+    map((all) => all.flatMap(({ readable }) => readable)),
   );
 }
 
@@ -124,6 +155,7 @@ export function surroundingsOf(
   { readable, refused, controllersDownSince }: Sources,
   nowMs: number,
 ): Surroundings {
+  const types = new Set(readable.map(({ resource }) => typeOf(resource)));
   let related: Related | undefined;
   let runs: Map<string | undefined, AnyObject[]> | undefined;
   const createdMs = ({ metadata }: AnyObject): number => Date.parse(metadata.creationTimestamp ?? '');
@@ -136,7 +168,11 @@ export function surroundingsOf(
       const health = healthOf(
         object,
         isComplete
-          ? (related ??= { ...relatedIn(objectsOf(readable), nowMs), controllersDownSince })
+          ? (related ??= {
+              ...relatedIn(objectsOf(readable), nowMs),
+              controllersDownSince,
+              hasRead: (kind) => types.has(typeOf(kind)),
+            })
           : { nowMs, controllersDownSince },
       );
       return health && redacted(health);

@@ -19,7 +19,11 @@ export function examineApplication(application: Application, graph: ObjectGraph)
   }
   if (!health || !isProblem(health)) return {};
   const objects = graph.related(...relatedKindsOf(application));
-  const [worst] = memberHealths(application, { nowMs: 0, objects }, (each) => graph.health(each));
+  const [worst] = memberHealths(
+    application,
+    { nowMs: 0, objects, hasRead: (kind) => graph.hasRead(kind) },
+    (each) => graph.health(each),
+  );
   if (worst?.object && worst.reason === health.reason) return { next: worst.object };
   const deployer = graph.get(Job, application, deployerName(name));
   if (deployer && isProblem(graph.health(deployer))) return { next: deployer };

@@ -277,3 +277,26 @@ test('a user learns the health only of objects that the user may list', async ()
   expect(narrow.messages.at(-1)?.result).not.toHaveProperty([dataKey]);
   await (await served.subscribe(members, 'neighbor')).becomes({ error: { reason: 'Forbidden' } });
 });
+
+test('the dashboard and the commands agree on a deleted Secret, which a viewer cannot see', async () => {
+  await apply({ apiVersion: 'v1', kind: 'Secret', metadata: { name: 'key' } });
+  const view = { view: 'object', type: 'applications', ...shop };
+  const editor = await served.subscribe(view, 'editor');
+  await editor.becomes({ result: { health: { state: 'Healthy' } } });
+  expect((await line.gantry('app list -n team')).out).toContain('Healthy');
+  expect((await line.gantry(`tree ${target} -n team`)).out).toContain('─ secret/key');
+  await client.delete(Secret, { namespace, name: 'key' });
+  const message = 'secret/key does not exist';
+  await editor.becomes({ result: { health: { state: 'Degraded', message } } });
+  for (const command of ['describe', 'tree', 'why'])
+    expect((await line.gantry(`${command} ${target} -n team`)).out).toContain(message);
+  await (await served.subscribe(view, 'viewer')).becomes({ result: { health: { state: 'Healthy' } } });
+});
+
+test('a bare Pod is part of its application', async () => {
+  const spec = { containers: [{ name: 'main', image: 'shop:1' }] };
+  await apply({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'bare' }, spec });
+  expect((await line.gantry(`tree ${target} -n team`)).out).toContain('─ task/bare');
+  await line.gantry('delete pod/bare -n team');
+  expect((await line.gantry('app list -n team')).out).toContain('Degraded');
+});

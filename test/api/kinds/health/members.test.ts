@@ -1,11 +1,14 @@
 /** Removes and breaks each member of each composite object, which must then not be Healthy (R13). */
 
 import { describe, expect, test } from 'vitest';
+import { memberOf } from '../../../../api/kinds/applications/application-state.ts';
+import { optionalKindsOf } from '../../../../api/kinds/health/applications.ts';
 import { healthOf, relatedKindsOf } from '../../../../api/kinds/health/health.ts';
 import { isKind } from '../../../../api/kinds/health/related.ts';
-import { apiVersionOf, type BuiltinNames, kindsWith, names } from '../../../../api/kinds/names.ts';
+import { type BuiltinNames, names } from '../../../../api/kinds/names.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
-import { among, earlier, having, type Sample, sampleOf, samples } from './samples.ts';
+import { isTemporary } from '../../../../operations/apps/apply-release.ts';
+import { among, earlier, having, type Sample, sampleOf } from './samples.ts';
 
 type ByRule<T> = Partial<Record<BuiltinNames['traits']['health'], T>>;
 
@@ -16,6 +19,11 @@ const stalled = failing('Progressing');
 const faults: ByRule<Sample> = {
   task: { status: { phase: 'Unknown' } },
   job: { status: { problem: { state: 'Unavailable', reason: 'OOMKilled', message: '' } } },
+  batchJob: { status: having('Failed') },
+  workflow: { status: { phase: 'Failed' } },
+  backfill: { status: having('Failed') },
+  operation: { status: { phase: 'Failed' } },
+  snapshot: { status: { error: {} } },
   replicated: stalled,
   replicaSet: stalled,
   daemonSet: stalled,
@@ -38,7 +46,10 @@ const faults: ByRule<Sample> = {
 const ownerReferences = [{ uid: 'web' }];
 const links: ByRule<Sample> = {
   task: { metadata: { ownerReferences, labels: { app: 'web' } }, status: having('Ready') },
-  job: { metadata: { ownerReferences } },
+  job: {
+    metadata: { ownerReferences },
+    spec: { template: { metadata: { labels: { db: 'web' } }, spec: { containers: [] } } },
+  },
   nodePool: { status: { nodes: 1, machines: [{ phase: 'Joined', node: 'web' }] } },
   ingress: { spec: { defaultBackend: { service: { name: 'web' } } } },
   route: { spec: { rules: [{ backendRefs: [{ name: 'web' }] }] } },
@@ -53,43 +64,84 @@ function linked(kind: BuiltinNames, change: Sample = {}): AnyObject {
   });
 }
 
-const kinds = kindsWith(
-  ({ health }) => health !== 'conditions' && samples[health as keyof typeof samples] !== 'finite',
-);
+const kinds: BuiltinNames[] = Object.values(names);
 const broken = (kind: BuiltinNames): AnyObject[] => [linked(kind, faults[kind.traits.health])];
 const removed = (): AnyObject[] => [];
 
 /** Returns an object of every kind, with one member changed. A job and its task fail together. */
 function cluster(member?: { group: string; kind: string }, change = broken): AnyObject[] {
   const changed = kinds.filter(({ group, kind }) => group === member?.group && kind === member.kind);
-  if (changed.includes(names.Job) || changed.includes(names.Task)) changed.push(names.Job, names.Task);
+  if ([names.Job, names.Task, names.Pod].some((kind) => changed.includes(kind)))
+    changed.push(names.Job, names.Task);
   return kinds.flatMap((kind) => (changed.includes(kind) ? change(kind) : linked(kind)));
 }
 
 /** Passes only the kinds that a client would list for the object. */
-function stateOf(object: AnyObject, others: AnyObject[]): string | undefined {
-  const listed = relatedKindsOf(object).flatMap((kind) => others.filter((each) => isKind(each, kind)));
-  return healthOf(object, among(...listed))?.state;
+function stateOf(object: AnyObject, others: AnyObject[], mayReadAll = true): string | undefined {
+  const read = new Set([...relatedKindsOf(object), ...(mayReadAll ? optionalKindsOf(object) : [])]);
+  const listed = [...read].flatMap((kind) => others.filter((each) => isKind(each, kind)));
+  return healthOf(object, { ...among(...listed), hasRead: (kind) => read.has(kind) })?.state;
 }
 
-function applicationOf(...members: BuiltinNames[]): AnyObject {
-  const objects = members.map((each) => ({ apiVersion: apiVersionOf(each), kind: each.kind, name: 'web' }));
+function applicationOf(...members: (BuiltinNames | AnyObject)[]): AnyObject {
+  const objects = members
+    .map((each) => ('metadata' in each ? each : linked(each)))
+    .map((each) => ({ ...memberOf(each), run: isTemporary(each) }));
   return linked(names.Application, { status: { objects } });
 }
 
-// The kinds are not selected by the `member` trait, so that a kind which lacks it fails.
-describe.each(
-  kinds.filter((kind) => kind.namespaced && kind.traits.holds !== 'run' && kind !== names.Application),
-)('an application with a $kind of $group $version', (member) => {
-  const application = applicationOf(member);
+// The exceptions are listed by name. A selection by traits would share the mistakes of the code under test.
+const generated = [
+  'ControllerRevision',
+  'Endpoints',
+  'EndpointSlice',
+  'Event',
+  'Lease',
+  'StoredImage',
+  'Upload',
+];
+const runs: BuiltinNames[] = [
+  names.BatchJob,
+  names.Workflow,
+  names.Backfill,
+  names.VolumeRestore,
+  names.VolumeMove,
+];
 
-  test.each([
-    ['removed', removed],
-    ['broken', broken],
-  ])('has a problem once that is %s', (_fact, change) => {
-    expect(stateOf(application, cluster())).toBe('Healthy');
-    expect(stateOf(application, cluster(member, change))).toMatch(/Degraded|Unavailable/);
-  });
+describe.each(kinds.filter(({ namespaced }) => namespaced))(
+  'an application with a $kind of $group $version',
+  (member) => {
+    const application = applicationOf(member);
+    const mayGo = generated.includes(member.kind) || runs.includes(member);
+
+    test(`${mayGo ? 'stays Healthy' : 'has a problem'} once that is removed`, () => {
+      expect(stateOf(application, cluster())).toBe('Healthy');
+      expect(stateOf(application, cluster(member, removed))).toMatch(
+        mayGo ? /Healthy/ : /Degraded|Unavailable/,
+      );
+    });
+
+    if (member.traits.health === 'conditions' || member === names.Application) return;
+    test('has a problem once that is broken', () => {
+      expect(stateOf(application, cluster(member, broken))).toMatch(/Degraded|Unavailable/);
+    });
+  },
+);
+
+test('hooks, Pods that finish and unreadable Secrets are not missing', () => {
+  const hook = linked(names.ConfigMap, { metadata: { annotations: { 'helm.sh/hook': 'pre-install' } } });
+  const pod = linked(names.Pod, { spec: { restartPolicy: 'Never' } });
+  expect(stateOf(applicationOf(hook, pod), [])).toBe('Healthy');
+  expect(stateOf(applicationOf(names.Secret), [], false)).toBe('Healthy');
+});
+
+test.each([
+  [undefined, 'Healthy'],
+  [false, 'Degraded'],
+])('a deleted ConfigMap that a deployer listed with run: %s gives %s', (run, state) => {
+  const status = { observedGeneration: 2, objects: [{ ...memberOf(linked(names.ConfigMap)), run }] };
+  const application = linked(names.Application, { spec: { source: { interval: '1m' } }, status });
+  expect(stateOf(application, [linked(names.Job, { metadata: { name: 'web-deployer' } })])).toBe(state);
 });
 
 const notComposite: ByRule<string> = {
@@ -126,13 +178,21 @@ test('an application is Suspended only if none of its workloads runs', () => {
   expect(stateOf(applicationOf(names.Job, names.FleetDeployment), others)).toBe('Healthy');
 });
 
-test.each([{}, { role: 'replica' }])(
-  'a Service with the idle selector %j harms no application',
-  (selector) => {
-    const others = cluster(names.Service, (kind) => [linked(kind, { spec: { selector } })]);
-    expect(stateOf(applicationOf(names.Job, names.Service), others)).toBe('Healthy');
-  },
-);
+test.each([
+  [{}, 'Healthy'],
+  [{ db: 'web', role: 'replica' }, 'Healthy'],
+  [{ 'statefulset.kubernetes.io/pod-name': 'web-1' }, 'Healthy'],
+  [{ db: 'typo' }, 'Degraded'],
+  [{ typo: 'web' }, 'Degraded'],
+])('a Service with the idle selector %j leaves its application %s', (selector, state) => {
+  const others = cluster(names.Service, (kind) => [linked(kind, { spec: { selector } })]);
+  expect(stateOf(applicationOf(names.Job, names.Service), others)).toBe(state);
+});
+
+test('the headless Service of a deleted run harms no application', () => {
+  const service = linked(names.Service, { spec: { clusterIP: 'None' } });
+  expect(stateOf(applicationOf(names.BatchJob, service), [service])).toBe('Healthy');
+});
 
 test('the health of an application needs no permission for kinds that it lacks', () => {
   expect(relatedKindsOf(applicationOf(names.Deployment)).map(({ kind }) => kind)).toEqual([
