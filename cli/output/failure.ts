@@ -3,7 +3,7 @@
  * a usage error).
  */
 import { ApiError, type Cause } from '../../api/meta/api-error.ts';
-import { hasCode, firstLineOf } from '../../lib/errors.ts';
+import { firstLineOf, hasCode } from '../../lib/errors.ts';
 import { isWindows } from '../../lib/platform.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -34,11 +34,9 @@ export function failureText(error: unknown): string {
   return [head, ...causes.map(causeLine)].join('\n');
 }
 
-
 function causeLine({ field, message }: Cause): string {
   return `  ${field ? `${field}: ` : ''}${message}`;
 }
-
 
 /**
  * Runs `act` on each item in order and returns the exit code. A failure is reported and does not stop the
