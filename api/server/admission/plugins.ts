@@ -39,7 +39,7 @@ import { admitDeletionByNode, admitWriteByNode } from './node-writes.ts';
 import { admitComplexity } from './object-complexity.ts';
 import { admitOwners } from './owner-admission.ts';
 import { admitPinnedRevisions } from './pinned-revisions.ts';
-import { admitPod, showServiceAccount, withholdToken } from './pod-defaults.ts';
+import { admitPod, defaultServiceAccount } from './pod-defaults.ts';
 import { admitPodOnlyFields } from './pod-only-fields.ts';
 import { admitNamespacePolicy, admitSecurity } from './pod-security.ts';
 import { admitPodTemplate } from './pod-templates.ts';
@@ -112,7 +112,8 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: awaitTaskReferences, stage: 'prepare', kinds: [Task], verb: 'create' },
   { run: awaitTemplates, stage: 'prepare', kinds: [Workflow], verb: 'create' },
   { run: keepPinnedDigests, stage: 'prepare', kinds: [Task], verb: 'update', when: needsImageCheck },
-  { run: showServiceAccount, stage: 'beforeWebhooks', kinds: [Task], verb: 'create' },
+  // Webhooks see a Task as a Pod, and may depend on its service account.
+  { run: defaultServiceAccount, stage: 'beforeWebhooks', kinds: [Task], verb: 'create' },
 
   { run: admitWriteByNode },
   { run: admitIntegerRanges, kinds: [hasMessage] },
@@ -146,7 +147,6 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitHostPorts, kinds: [names.Service] },
   { run: admitSecurity, kinds: withTemplate, subresources: [mainResource, 'ephemeralcontainers'] },
   { run: admitPod, kinds: [isPod], verb: 'create' },
-  { run: withholdToken, kinds: [Task], verb: 'create' },
   { run: admitNewTask, kinds: [Task], verb: 'create' },
   { run: admitRuntimeClass, kinds: [Task], verb: 'create' },
   { run: admitDebugContainers, kinds: [Task], verb: 'update', subresources: ['ephemeralcontainers'] },

@@ -29,7 +29,7 @@ export function admitPod(call: Call, pod: AnyObject): void {
     );
   const spec = (pod.spec = withUnsupportedFieldGates(pod.spec ?? {}));
   if (cache.kind(names.Node).fact(allSupportTaskNetworks)) spec['hostNetwork'] ??= false;
-  defaultServiceAccount(pod);
+  defaultServiceAccount(call, pod);
   addDefaultTolerations(spec as PodSpec);
   // A controller creates Pods only as dry runs, for a template that is meant for another cluster.
   if (call.user.name !== componentNames.controllers) {
@@ -57,28 +57,7 @@ function accountProblem({ metadata, spec }: AnyObject): string {
   return `error looking up service account ${metadata.namespace}/${name}: serviceaccount "${name}" not found`;
 }
 
-/** For each request whose Task names no account, the number of its containers before the webhooks. */
-const containersSent = new WeakMap<Call, number>();
-const containerCount = ({ spec }: AnyObject): number =>
-  [spec?.['containers'], spec?.['initContainers'] ?? []].flat().length;
-
-/** Webhooks and policies see a Task as a Pod, and may depend on its service account. */
-export function showServiceAccount(call: Call, task: AnyObject): void {
-  if (!call.served.kind.viewOf && task.spec?.['serviceAccountName'] === undefined)
-    containersSent.set(call, containerCount(task));
-  defaultServiceAccount(task);
-}
-
-/** A review gives a Task no token, unless a webhook injects a container, which may need one as in any Pod. */
-export function withholdToken(call: Call, task: AnyObject): void {
-  if (
-    task.spec?.['serviceAccountName'] === defaultAccount &&
-    containersSent.get(call) === containerCount(task)
-  )
-    task.spec['automountServiceAccountToken'] ??= false;
-}
-
-function defaultServiceAccount(pod: AnyObject): void {
+export function defaultServiceAccount(_call: Call, pod: AnyObject): void {
   const spec = (pod.spec ??= {});
   spec['serviceAccountName'] ??= defaultAccount;
   // `serviceAccount` is the deprecated alias of `serviceAccountName`.

@@ -143,18 +143,6 @@ describe('a webhook', () => {
   });
 
   it.each([
-    ['label', tasks, false],
-    ['sidecar', tasks, undefined],
-    ['label', '/api/v1/namespaces/default/pods', undefined],
-  ])('gives a Task without an account a token only with a sidecar (%s, %s)', async (hook, path, mounts) => {
-    await setUp('Mutating', 'm', webhook(hook, { rules: [rule(['pods'])] }));
-    const spec = { containers: [{ name: 'main', image: 'busybox' }] };
-    const { body } = await server.post(path, { metadata: { generateName: 'token-' }, spec });
-    expect(body.spec.serviceAccountName).toBe('default');
-    expect(body.spec.automountServiceAccountToken).toBe(mounts);
-  });
-
-  it.each([
     ['deny', 400, 'admission webhook "w.example.com" denied the request without explanation'],
     ['deny-message', 400, 'admission webhook "w.example.com" denied the request: no way'],
     ['deny-code', 418, 'admission webhook "w.example.com" denied the request: no way'],
