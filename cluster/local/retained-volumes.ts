@@ -17,7 +17,7 @@ import { defaultNamespace } from '../../api/kinds/names.ts';
 import { affinityTo, keptVolumeAnnotation, localClassName } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
-import { hasCode, ifMissing, messageOf } from '../../lib/errors.ts';
+import { hasCode, messageOf, undefinedIfCode } from '../../lib/errors.ts';
 import { countByKey } from '../../lib/group-by.ts';
 import { runCommand, tryCommand } from '../../nodeagent/command.ts';
 import {
@@ -43,7 +43,7 @@ export interface NodeVolume extends StoredVolume {
 
 /** Lists the volumes stored on all nodes, including nodes that cluster.json no longer lists. */
 export async function clusterVolumes(home: ClusterHome, volumesOf = storedVolumes): Promise<NodeVolume[]> {
-  const nodes = await readdir(home.path('nodes')).catch(ifMissing([]));
+  const nodes = (await readdir(home.path('nodes')).catch(undefinedIfCode('ENOENT'))) ?? [];
   const volumes: NodeVolume[] = [];
   for (const node of nodes.sort())
     for (const volume of await volumesOf(home.path('nodes', node))) volumes.push({ ...volume, node });

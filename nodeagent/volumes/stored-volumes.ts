@@ -12,7 +12,7 @@ import { basename, dirname, join } from 'node:path';
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { storePrefix } from '../../api/kinds/storage/shared-storage.ts';
 import { holdsSnapshot } from '../../api/kinds/storage/volume-names.ts';
-import { hasCode, ifMissing, undefinedIfCode } from '../../lib/errors.ts';
+import { hasCode, undefinedIfCode } from '../../lib/errors.ts';
 import { dataOfImage, hasImage, imageFileOf, imageSuffix, withImage } from './volume-image.ts';
 
 export interface StoredVolume {
@@ -94,7 +94,7 @@ export async function volumesOfStoppedNode(rootDirectory: string): Promise<Store
 
 /** Returns the sorted names of the volumes in a node's directory of PersistentVolumes. */
 export async function volumeNamesIn(directory: string): Promise<string[]> {
-  const entries = await readdir(directory).catch(ifMissing([]));
+  const entries = (await readdir(directory).catch(undefinedIfCode('ENOENT'))) ?? [];
   const names = entries.map((name) =>
     name.endsWith(imageSuffix) ? name.slice(0, -imageSuffix.length) : name,
   );
