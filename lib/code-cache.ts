@@ -30,8 +30,8 @@ const saveAfterMs = 10_000;
 const checksumBytes = 4;
 
 /**
- * Runs `bundle`, an ASCII file in dist/programs whose value is a function of `require` and `import.meta`. A bundle whose
- * runs call different functions has a cache for each `cacheName`.
+ * Runs `bundle`, an ASCII file in dist/programs whose value is a function of `require` and `import.meta`.
+ * A bundle whose runs call different functions has a cache for each `cacheName`.
  */
 export function runBundle(bundle: string, cacheName: string = basename(bundle, '.js')): void {
   const directory = cacheDirectory(join(bundle, '../../..'));

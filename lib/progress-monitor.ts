@@ -2,8 +2,8 @@
  * Follows the heartbeat of one component (lib/heartbeat.ts) across its restarts. The monitor tells the supervisor
  * when the process hangs, and tells the next process why the previous one failed (design 0099).
  *
- * Invariant: time in which the machine could not run a process never counts towards a hang. The monitor counts only the CPU
- * time of the main thread, and the time in which it has seen that thread asleep or suspended with SIGSTOP.
+ * Invariant: time in which the machine could not run a process never counts towards a hang. The monitor counts
+ * only the CPU time of the main thread, and the time in which it has seen that thread asleep or suspended with SIGSTOP.
  */
 import {
   type Failure,

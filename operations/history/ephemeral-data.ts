@@ -5,7 +5,7 @@
  */
 
 import { loweredRunLimitNote } from '../../api/kinds/jobs/run-retention.ts';
-import { templateClaimNames } from '../../api/kinds/jobs/scaled-claims.ts';
+import { addedClaimNames } from '../../api/kinds/jobs/scaled-claims.ts';
 import {
   ConfigMap,
   HorizontalPodAutoscaler,
@@ -61,8 +61,7 @@ export async function endingVolumeNotes(client: Client, change: Change): Promise
 
 /** Returns a note if the change brings back replicas whose claims have been deleted. */
 async function lostClaimNotes(client: Client, { now, wanted }: Change): Promise<string[]> {
-  const lost = new Set(templateClaimNames(wanted));
-  for (const name of now ? templateClaimNames(now) : []) lost.delete(name);
+  const lost = new Set(addedClaimNames(wanted, now));
   if (lost.size === 0) return [];
   const { namespace } = wanted.metadata;
   const claims = await client.list(PersistentVolumeClaim, { namespace }).catch(undefinedIf('Forbidden'));

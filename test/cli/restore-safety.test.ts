@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { addedClaimNames } from '../../api/kinds/jobs/scaled-claims.ts';
 import {
   ConfigMap,
   Node,
@@ -134,6 +135,17 @@ it.each([
   await succeed('apply -f -', withClaims(2, policy));
   await succeed(command);
   expect(/new volumes.*\((.*)\)/.exec(await succeed('undo sts/w'))?.[1]).toBe(lost);
+});
+
+it('the search for lost claims does not grow with the number of replicas', () => {
+  const [few, many] = [2e9 - 1, 2e9].map((replicas) => ({
+    apiVersion: 'apps/v1',
+    kind: 'StatefulSet',
+    metadata: { name: 'w' },
+    spec: { replicas, volumeClaimTemplates: [{ metadata: { name: 'data' } }] },
+  }));
+  expect(addedClaimNames(many!, few)).toEqual(['data-w-1999999999']);
+  expect(addedClaimNames(many!, undefined)).toHaveLength(10_000);
 });
 
 it('a scale-down that the user asks for still deletes claims', async () => {

@@ -50,12 +50,20 @@ function scaledClaimsOf(workload: AnyObject): ScaledClaims | undefined {
   };
 }
 
-/** Returns the names of the claims that a workload's templates give the fewest replicas that its spec allows. */
-export function templateClaimNames(workload: AnyObject): string[] {
-  const { prefixes = [], firstIndex = 0, replicas = 0 } = scaledClaimsOf(workload) ?? {};
-  return prefixes.flatMap((prefix) =>
-    Array.from({ length: replicas }, (_, at) => `${prefix}${firstIndex + at}`),
-  );
+/** Replicas times templates can be billions. */
+const maxAddedClaims = 10_000;
+
+/** Returns the first names of the claims of the replicas that `wanted` has and `now` has not. */
+export function addedClaimNames(wanted: AnyObject, now: AnyObject | undefined): string[] {
+  const { prefixes = [], firstIndex = 0, replicas = 0 } = scaledClaimsOf(wanted) ?? {};
+  const present = now && scaledClaimsOf(now);
+  const [start, end] = present ? [present.firstIndex, present.firstIndex + present.replicas] : [0, 0];
+  const added: string[] = [];
+  for (const prefix of prefixes)
+    for (let index = firstIndex; index < firstIndex + replicas && added.length < maxAddedClaims; index++)
+      if (index >= start && index < end) index = end - 1;
+      else added.push(`${prefix}${index}`);
+  return added;
 }
 
 export function deletesClaimsWhenScaled(workload: AnyObject): boolean {

@@ -91,9 +91,7 @@ export function measuredUse(
 ): MeasuredTasks {
   const all = new Map<string, Gathered>();
   let runs = 0;
-  const of = (name: string): Gathered => {
-    return getOrCreate(all, name, () => ({ cpu: [], now: [], memory: [] }));
-  };
+  const of = (name: string): Gathered => getOrCreate(all, name, () => ({ cpu: [], now: [], memory: [] }));
   for (const task of tasks) {
     for (const kill of oomKillsOf(task).filter(isNewKill))
       of(kill.container).memory.push({ amount: kill.bytes, seconds: 1 });

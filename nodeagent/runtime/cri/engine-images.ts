@@ -73,7 +73,7 @@ export class EngineImages {
    */
   async ensureSkeleton(): Promise<string> {
     await this.#once(skeletonImage, async () => {
-      return withTemporaryDirectory('skeleton', async (scratch) => {
+      await withTemporaryDirectory('skeleton', async (scratch) => {
         const [root, archive] = [join(scratch, 'rootfs'), join(scratch, 'archive')];
         makeSkeleton(root);
         // Pod sandboxes run their pause process from this image, which needs busybox. The image is also the
