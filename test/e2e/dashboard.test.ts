@@ -64,7 +64,7 @@ let page: Page;
 const errors: string[] = [];
 
 beforeAll(async () => {
-  await cluster.up('--nodes', '1', '--sim', '32');
+  await cluster.up('--nodes', '1', '--sim', '64');
   await deploySampleApp(cluster);
   served = cluster.lines('dashboard');
   browser = await startBrowser();
@@ -112,12 +112,12 @@ it('needs one script besides its entry point', async () => {
 
 it('maps, pages, sorts and searches the nodes', async () => {
   await page.getByRole('navigation').getByRole('link', { name: 'Nodes' }).click();
-  await expect.poll(() => link(/^sim-\d+: Healthy/).count(), patience).toBe(32);
+  await expect.poll(() => link(/^sim-\d+: Healthy/).count(), patience).toBe(64);
   await button('Next').click();
-  await shows('26–33 of 33');
+  await shows('26–50 of 65');
   await button('Name').click();
   await button('Name').click();
-  await shows(/^sim-0*3\d$/, page.getByRole('row').nth(1));
+  await shows(/^sim-0*6\d$/, page.getByRole('row').nth(1));
   await page.getByRole('searchbox').fill('hostname=n1');
   await page.reload();
   await row(/^n1 Healthy \d+\.\d+\.\d+\.\d+ v/).waitFor();

@@ -753,7 +753,7 @@ describe('a task with its own network', () => {
 
   it('sees the address of a client on its node behind a Service, and forwards its loopback ports', async () => {
     const script = `mkdir -p /tmp/www/cgi-bin; cd /tmp/www
-      printf '#!/bin/sh\\necho; echo $REMOTE_ADDR' >cgi-bin/who; chmod +x cgi-bin/who
+      printf '#!/bin/sh\\necho "\\r"; echo $REMOTE_ADDR' >cgi-bin/who; chmod +x cgi-bin/who
       httpd -p 127.0.0.1:81; httpd -p $IP:82; exec httpd -f -p 80`;
     const main = {
       name: 'main',
