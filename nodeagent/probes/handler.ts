@@ -219,7 +219,8 @@ function getOnce(url: URL, { httpHeaders = [] }: HttpGet, options: RequestOption
   for (const { name, value } of httpHeaders) headers[name.toLowerCase()] = value;
   const request = url.protocol === 'https:' ? requestHttps : requestHttp;
   return new Promise((resolve, reject) => {
-    request(url, { ...options, headers, rejectUnauthorized: false }, (response) => {
+    // The kubelet accepts lines that end without CR, as scripts write them. No later request uses the connection.
+    request(url, { ...options, headers, rejectUnauthorized: false, insecureHTTPParser: true }, (response) => {
       readSome(response).then(
         (body) => resolve({ status: response.statusCode ?? 0, location: response.headers.location, body }),
         reject,

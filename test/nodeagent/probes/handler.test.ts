@@ -16,6 +16,7 @@ describe('runHandler', () => {
     server = createServer((request, response) => {
       seen.push(`${request.url} ${request.headers['x-probe'] ?? ''}`.trim());
       if (request.url === '/good') response.end('ok');
+      else if (request.url === '/script') request.socket.end('HTTP/1.0 200 OK\nServer: sh\n\nok');
       else if (request.url === '/here') response.writeHead(302, { location: '/good' }).end();
       else if (request.url === '/there') response.writeHead(302, { location: 'http://192.0.2.1/' }).end();
       else if (request.url === '/round') response.writeHead(302, { location: '/round' }).end();
@@ -68,6 +69,10 @@ describe('runHandler', () => {
   it('treats status 200 to 399 as success and reports any other status', async () => {
     expect(await get('/good')).toEqual({ isSuccess: true, message: '' });
     expect(await get('/bad')).toEqual({ isSuccess: false, message: 'HTTP 503: not yet' });
+  });
+
+  it('accepts a response whose lines end without CR', async () => {
+    expect(await get('/script')).toEqual({ isSuccess: true, message: '' });
   });
 
   it('finds a port by its name and sends the headers', async () => {
