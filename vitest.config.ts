@@ -62,7 +62,8 @@ const releaseNode = join(import.meta.dirname, '.release-tree/dist/engines/bin/no
 function onReleaseNode({ setupFiles = [], env }: TestUserConfig): TestUserConfig {
   return {
     experimental: { viteModuleRunner: false, nodeLoader: false },
-    execArgv: [],
+    // A worker that waits for its cluster would otherwise collect its whole heap again and again.
+    execArgv: ['--no-memory-reducer'],
     env: { ...env, GANTRY_TEST_SYSTEM_NODE: process.execPath },
     setupFiles: ['test/tiers/system-node.ts', setupFiles].flat(),
   };
