@@ -13,7 +13,7 @@ export interface Finding {
 }
 
 /** Linear work grows 10 times, sorting about 20 times, and quadratic work 100 times. */
-const maxGrowth = 40;
+const maxGrowth = 30;
 /** Code that the small input hardly reaches runs above some size, as compression does, and has no growth to compare. */
 const minSmallSteps = 200;
 

@@ -7,6 +7,7 @@
  */
 
 import type { Clock } from '../../../lib/clock.ts';
+import { RecentMap } from '../../../lib/recent-map.ts';
 import { type KindNames, kindsWith, names } from '../../kinds/names.ts';
 import type { HTTPRoute, Ingress, NetworkPolicy, Service } from '../../kinds/resources.ts';
 import { isRoute } from '../../kinds/traits.ts';
@@ -60,7 +61,16 @@ const totals: readonly Total[] = [
 /** How long an admitted write is counted toward the limit while it has not reached the cache. */
 const pendingMs = 5000;
 
+/** The counts of a namespace's cached objects, by kind and key. */
+interface Tally {
+  /** The change counter of each kind's cache that the counts reflect. */
+  changes: number[];
+  counts: Map<string, number>;
+  sum: number;
+}
+
 export class NamespaceTotals {
+  readonly #tallies = new RecentMap<string, Tally>(100);
   readonly #cache: Pick<WatchCache, 'kind'>;
   readonly #clock: Clock;
   /** The counts of recently admitted objects, so that concurrent writes cannot exceed a limit together. */
@@ -85,8 +95,9 @@ export class NamespaceTotals {
       }))
       .filter(({ total, count }) => count > (old ? total.countOf(old) : 0));
     for (const { total, id, count } of raised) {
-      const counts = this.#countsIn(total, namespace).set(id, count);
-      const all = sum([...counts.values()], (each) => each);
+      const stored = this.#storedIn(total, namespace);
+      const admitted = this.#pendingIn(total, namespace, stored).set(id, count);
+      const all = stored.sum + sum([...admitted], ([each, to]) => to - (stored.counts.get(each) ?? 0));
       if (all <= total.max) continue;
       const why = `${total.field}: this object has ${count} ${total.what}, which brings the namespace to ${all}; the limit is ${total.max}. Remove some, or use another namespace`;
       throw forbiddenWrite(kind, name, { why });
@@ -95,16 +106,36 @@ export class NamespaceTotals {
     if (!dryRun) this.#pending.push(...raised.map((each) => ({ ...each, untilMs })));
   }
 
-  #countsIn(total: Total, namespace: string): Map<string, number> {
+  /** Counts only the objects that have changed since the last call, if the cache still knows them. */
+  #storedIn(total: Total, namespace: string): Tally {
+    const caches = total.kinds.map((kind) => this.#cache.kind(kind));
+    const known = this.#tallies.get(`${namespace}/${total.what}`);
+    const changed = known?.changes.map((changes, at) => caches[at]!.keysChangedAfter(changes));
+    const tally: Tally =
+      known && changed?.every(Boolean) ? known : { changes: [], counts: new Map(), sum: 0 };
+    for (const [at, cache] of caches.entries()) {
+      const keys = (tally === known && changed?.[at]) || [...cache.list({ namespace })].map(({ key }) => key);
+      for (const key of keys) {
+        if (!key.startsWith(`${namespace}/`)) continue;
+        const [id, count] = [`${total.kinds[at]!.kind}/${key}`, cache.get(key)?.fact(total.countOf) ?? 0];
+        tally.sum += count - (tally.counts.get(id) ?? 0);
+        if (count > 0) tally.counts.set(id, count);
+        else tally.counts.delete(id);
+      }
+      tally.changes[at] = cache.changes;
+    }
+    this.#tallies.set(`${namespace}/${total.what}`, tally);
+    return tally;
+  }
+
+  /** Returns the admitted counts that are higher than the stored ones. */
+  #pendingIn(total: Total, namespace: string, stored: Tally): Map<string, number> {
     const counts = new Map<string, number>();
-    for (const kind of total.kinds)
-      for (const stored of this.#cache.kind(kind).list({ namespace }))
-        counts.set(`${kind.kind}/${stored.key}`, stored.fact(total.countOf));
     const nowMs = this.#clock.monotonicMs();
     this.#pending = this.#pending.filter((pending) => {
       if (pending.untilMs <= nowMs) return false;
       if (pending.total !== total || pending.namespace !== namespace) return true;
-      if ((counts.get(pending.id) ?? 0) >= pending.count) return false;
+      if ((counts.get(pending.id) ?? stored.counts.get(pending.id) ?? 0) >= pending.count) return false;
       counts.set(pending.id, pending.count);
       return true;
     });

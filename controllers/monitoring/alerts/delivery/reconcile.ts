@@ -72,7 +72,8 @@ export function alertDeliveryController({
     .reads(Service)
     .reads(ConfigMap)
     .reads(Secret)
-    .options({ name: 'alarm-delivery', concurrency, timeoutMs: 300_000 });
+    // Each pass reads all notifications of a receiver, so a burst of alerts must not cause a pass for each.
+    .options({ name: 'alarm-delivery', concurrency, gatherMs: 100, timeoutMs: 300_000 });
   for (const kind of outgoingCachedKinds) definition.reads(kind);
   for (const kind of kinds)
     definition

@@ -254,6 +254,9 @@ describe('the network configuration of a namespace', () => {
     );
     expect(status).toBe(403);
     expect((await create('more', 1, inDefault)).status).toBe(201);
+    await server.delete(`${url}/part-0`);
+    expect((await create('more', size)).status).toBe(201);
+    expect((await create('again', 1)).status).toBe(403);
   });
 
   it('is counted over all objects, also over concurrent writes, and apart from other namespaces', async () => {
