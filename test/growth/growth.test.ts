@@ -18,6 +18,7 @@ const bounded: Record<string, string> = {
   'api/kinds/networking/host-claims.ts routeClaim': routeEntries,
   'api/kinds/networking/host-claims.ts routeClaims': routeEntries,
   'api/server/admission/host-claims.ts compare': routeEntries,
+  'api/server/writes/namespace-totals.ts NamespaceTotals': 'it scans the writes in flight, which are limited',
 };
 
 let directory: string;
