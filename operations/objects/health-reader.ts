@@ -1,4 +1,5 @@
 /** Derives the health of objects, and reads the related objects that this needs. */
+
 import { needsOnlyMetadata, optionalKindsOf } from '../../api/kinds/health/applications.ts';
 import { type ControllersStatus, controllersStatusPath } from '../../api/kinds/health/evidence.ts';
 import {
@@ -12,6 +13,7 @@ import type { Resource } from '../../api/kinds/resources.ts';
 import { undefinedIf } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { listMetadata } from './list-metadata.ts';
 
 export type HealthReader = (object: KubeObject) => Promise<Health | undefined>;
@@ -31,20 +33,18 @@ export function healthReader(
     const keyOf = ({ group, kind }: Resource<KubeObject>): string => `${namespace} ${group}/${kind}`;
     const required = relatedKindsOf(object);
     const kinds = [...new Set([...required, ...optionalKindsOf(object)])];
-    for (const kind of kinds)
-      if (!lists.has(keyOf(kind))) lists.set(keyOf(kind), list(client, kind, namespace));
-    const found = await Promise.all(kinds.map((kind) => lists.get(keyOf(kind))));
+    const found = await Promise.all(
+      kinds.map((kind) => getOrCreate(lists, keyOf(kind), () => list(client, kind, namespace))),
+    );
     const hasRead = (kind: Resource<KubeObject>): boolean => found[kinds.indexOf(kind)] !== undefined;
     // Pass no related objects instead of an empty list, so that those the user may not read do not count as missing.
     if (!required.every(hasRead)) return derive(object, { nowMs, ...controllers });
-    const key = kinds.map(keyOf).join();
-    const related =
-      indexes.get(key) ??
+    const related = getOrCreate(indexes, kinds.map(keyOf).join(), () =>
       relatedIn(
         found.flatMap((items) => items ?? []),
         nowMs,
-      );
-    indexes.set(key, related);
+      ),
+    );
     return derive(object, { ...related, ...controllers, hasRead });
   };
 }

@@ -1,6 +1,7 @@
 /** The guards of objects that look like settings, but must match the data that is stored now. */
 
 import { isJsonObject, sameJson } from '../../../lib/json.ts';
+import { getOrCreate } from '../../../lib/maps.ts';
 import { valueAt } from '../../meta/field-path.ts';
 import { type AnyObject, type KubeObject, keyOf } from '../../meta/object-meta.ts';
 import { dataOfLabel } from '../applications/application-names.ts';
@@ -88,8 +89,7 @@ const volumesBySecret = new WeakMap<object, Map<string, string>>();
 function volumeMountedWith(secret: KubeObject, volumes: readonly AnyObject[] = []): string | undefined {
   const entries = (volume: AnyObject): [string, string][] =>
     secretsOfVolume(volume).map((metadata) => [keyOf({ metadata }), volume.metadata.name]);
-  if (!volumesBySecret.has(volumes)) volumesBySecret.set(volumes, new Map(volumes.flatMap(entries)));
-  return volumesBySecret.get(volumes)?.get(keyOf(secret));
+  return getOrCreate(volumesBySecret, volumes, () => new Map(volumes.flatMap(entries))).get(keyOf(secret));
 }
 
 /** An undo or a rollback may change such a Secret, because that is how a user takes back a wrong credential. */

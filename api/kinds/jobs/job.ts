@@ -297,6 +297,8 @@ const jobStatusShape = describedObject(
 const jobShape = objectShape(
   names.Job,
   'A set of identical tasks: either a long-running service, or batch work that runs to completion.',
+  // observedGeneration defaults to 0, so that clients treat a new job as not yet reconciled until the
+  // controller has seen it.
   { spec: jobSpecShape, status: withDefault(jobStatusShape, { observedGeneration: 0 }) },
 );
 

@@ -1,5 +1,7 @@
 /** Applies the data guards (api/kinds/data-guards) to the plan of a restore. Pure, apart from changing its arguments. */
+
 import { groupBy } from '../../../lib/group-by.ts';
+import { getOrCreate } from '../../../lib/maps.ts';
 import type { Surroundings } from '../../kinds/data-guards/guard.ts';
 import { amendmentOf, protectionsOf, refusalOf } from '../../kinds/data-guards/table.ts';
 import { names } from '../../kinds/names.ts';
@@ -26,8 +28,9 @@ function surroundingsIn(plan: RestorePlan): (object: KubeObject) => Surroundings
     restore,
     list<T extends KubeObject>(resource: Resource<T>) {
       const id = kindId(resource);
-      const byNamespace = lists.get(id) ?? groupBy(objectsOf(id), ({ metadata }) => metadata.namespace);
-      lists.set(id, byNamespace);
+      const byNamespace = getOrCreate(lists, id, () =>
+        groupBy(objectsOf(id), ({ metadata }) => metadata.namespace),
+      );
       return (byNamespace.get(resource.namespaced ? namespace : undefined) ?? []) as T[];
     },
   });

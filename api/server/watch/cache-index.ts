@@ -1,4 +1,5 @@
 /** Finds cached objects by a value, without a scan. An index catches up when it is read, and adds no cost to writes. */
+import { deleteFromGroup, getOrCreate } from '../../../lib/maps.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { KindCache } from './kind-cache.ts';
 
@@ -39,12 +40,8 @@ export function indexBy(read: (object: CachedObject) => Values): Index {
 function setValue({ keysByValue, valueByKey }: Entries, key: string, values: Values): void {
   const before = valueByKey.get(key);
   if (before === values) return;
-  for (const value of listOf(before)) {
-    const keys = keysByValue.get(value);
-    if (keys?.delete(key) && keys.size === 0) keysByValue.delete(value);
-  }
+  for (const value of listOf(before)) deleteFromGroup(keysByValue, value, key);
   if (values === undefined) valueByKey.delete(key);
   else valueByKey.set(key, values);
-  for (const value of listOf(values))
-    keysByValue.set(value, (keysByValue.get(value) ?? new Set<string>()).add(key));
+  for (const value of listOf(values)) getOrCreate(keysByValue, value, () => new Set()).add(key);
 }

@@ -72,7 +72,7 @@ export function healthSuite(cluster: LocalCluster, namespace: string): void {
     await shows('get volumes db', /Healthy/);
   });
 
-  test.concurrent('a task is not ready while its data is missing, and restarts with the data that is put back', async () => {
+  test.concurrent('a task is not ready while its data is missing, and restarts once the data is restored', async () => {
     await hasRows('files-0-0', 'started');
     const path = await pathOf('files');
     rmSync(path, { recursive: true });
