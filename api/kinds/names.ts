@@ -327,14 +327,20 @@ export type BuiltinNames = (typeof names)[keyof typeof names];
 /** Refers to a kind, as its names, an object of the kind or an owner reference does. */
 export type KindReference = { kind: string } & ({ group: string } | { apiVersion: string });
 
+export function groupKindOf(reference: KindReference): string {
+  const group = 'apiVersion' in reference ? apiGroupOf(reference.apiVersion) : reference.group;
+  return `${group}/${reference.kind}`;
+}
+
 const traitsByKind = new Map<string, Traits>(
-  Object.values(names).map(({ group, kind, traits }) => [`${group}/${kind}`, traits]),
+  Object.values(names).map((each) => [groupKindOf(each), each.traits]),
 );
+
+export const isCustomKind = (reference: KindReference): boolean => !traitsByKind.has(groupKindOf(reference));
 
 /** Returns the `basic` traits for a custom kind. */
 export function traitsOf(reference: KindReference): Traits {
-  const group = 'apiVersion' in reference ? apiGroupOf(reference.apiVersion) : reference.group;
-  return traitsByKind.get(`${group}/${reference.kind}`) ?? basic;
+  return traitsByKind.get(groupKindOf(reference)) ?? basic;
 }
 
 /** Returns what an object has at the path of its `template` trait. The object need not be valid. */

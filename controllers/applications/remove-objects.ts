@@ -8,8 +8,9 @@
 import { hookAnnotation, resourcePolicyAnnotation } from '../../api/kinds/applications/application-names.ts';
 import type { Member } from '../../api/kinds/applications/application-shapes.ts';
 import { belongsTo } from '../../api/kinds/applications/application-state.ts';
-import { kindsWith, names, traitsOf } from '../../api/kinds/names.ts';
-import { resource as builtin, PersistentVolumeClaim, type Resource } from '../../api/kinds/resources.ts';
+import { names, traitsOf } from '../../api/kinds/names.ts';
+import { PersistentVolumeClaim, type Resource } from '../../api/kinds/resources.ts';
+import { resourcesWith } from '../../api/kinds/resources-by-trait.ts';
 import { hasReason, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -78,8 +79,8 @@ async function whyKept(
 }
 
 /**
- * Returns the kind and name of some data by the UID of each object whose deletion the garbage collector would pass on to it. The
- * claims of ephemeral volumes do not count, because they end with their tasks.
+ * Returns the kind and name of some data by the UID of each object whose deletion the garbage collector would pass
+ * on to it. The claims of ephemeral volumes do not count, because they end with their tasks.
  */
 async function ownersOfData(
   { client, resourceOf }: RemovalContext,
@@ -97,11 +98,11 @@ async function ownersOfData(
       if (owner) await visit(owner, data, isClaim);
     }
   };
-  for (const kind of kindsWith(({ holds }) => holds === 'data')) {
+  for (const kind of resourcesWith(({ holds }) => holds === 'data')) {
     if (namespace !== undefined && !kind.namespaced) continue;
-    const isClaim = kind.kind === PersistentVolumeClaim.kind;
+    const isClaim = kind === PersistentVolumeClaim;
     // Pruning requires only the permission to list the claims of the object's own namespace.
-    const found = await client.list(builtin<KubeObject>(kind), { namespace }).catch((error: unknown) => {
+    const found = await client.list(kind, { namespace }).catch((error: unknown) => {
       if (isClaim && namespace !== undefined) throw error;
       return undefinedIf('Forbidden', 'NotFound')(error);
     });

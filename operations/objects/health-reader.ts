@@ -1,7 +1,7 @@
 /** Derives the health of objects, and reads the related objects that this needs. */
 
 import { needsOnlyMetadata, optionalKindsOf } from '../../api/kinds/health/applications.ts';
-import { customKindsOf, isCustom, servedKindsIn } from '../../api/kinds/health/custom-members.ts';
+import { customKindsOf, servedKindsIn } from '../../api/kinds/health/custom-members.ts';
 import { type ControllersStatus, controllersStatusPath } from '../../api/kinds/health/evidence.ts';
 import {
   type Health,
@@ -11,6 +11,7 @@ import {
   relatedKindsOf,
 } from '../../api/kinds/health/health.ts';
 import type { ServedKinds } from '../../api/kinds/health/related.ts';
+import { isCustomKind } from '../../api/kinds/names.ts';
 import { Application, type Resource } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -81,7 +82,7 @@ async function list(
     : client.list(resource, { namespace });
   // A conversion webhook or an extension API server that is down must not hide the other members.
   const skip = (error: unknown): undefined => {
-    if (isCustom(resource) ? error instanceof ApiError : hasReason(error, 'Forbidden')) return undefined;
+    if (isCustomKind(resource) ? error instanceof ApiError : hasReason(error, 'Forbidden')) return undefined;
     throw error;
   };
   return (await listing.catch(skip))?.items.map((item) => ({

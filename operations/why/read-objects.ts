@@ -1,6 +1,6 @@
 /** Lists the objects of several kinds, as far as the user's permissions reach. */
 
-import { isCustom } from '../../api/kinds/health/custom-members.ts';
+import { isCustomKind } from '../../api/kinds/names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -51,7 +51,7 @@ export class ObjectReader {
       if (hasReason(error, 'Forbidden')) return undefined;
       // An older API server does not serve every kind.
       if (hasReason(error, 'NotFound')) return [];
-      if (!isCustom(resource)) throw error;
+      if (!isCustomKind(resource)) throw error;
       // A conversion webhook or an extension API server that is down must not hide the other problems.
       this.#failures.set(resource, listFailure(resource, error));
       return undefined;

@@ -11,7 +11,7 @@ import {
   deletesClaimsWhenScaled,
   retainWhenScaledAnnotation,
 } from '../jobs/scaled-claims.ts';
-import { names, traitsOf } from '../names.ts';
+import { isCustomKind, traitsOf } from '../names.ts';
 import {
   Job,
   PersistentVolumeClaim,
@@ -52,7 +52,7 @@ function scaledBy(
     const workloads = all.filter(({ metadata }) => metadata.name === target.name);
     return { workloads, replicas: target.minReplicas };
   }
-  if (!now?.metadata.uid || isOf(now, ...Object.values(names))) return { workloads: [wanted] };
+  if (!now?.metadata.uid || !isCustomKind(now)) return { workloads: [wanted] };
   // An operator may derive any number of replicas from the earlier spec of its custom resource.
   const ownerUids = (one: KubeObject): (string | undefined)[] =>
     restore?.ownerUids(one) ?? one.metadata.ownerReferences?.map(({ uid }) => uid) ?? [];

@@ -2,7 +2,7 @@
 import { sameJson } from '../../../lib/json.ts';
 import { valueAt } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import { names, traitsOf } from '../names.ts';
+import { isCustomKind, names, traitsOf } from '../names.ts';
 import { PersistentVolume, PersistentVolumeClaim, type VolumeMove } from '../resources.ts';
 import { isMoveFinished } from '../storage/move-rules.ts';
 import { bindCompletedAnnotation, isDataTask } from '../storage/volume-names.ts';
@@ -16,8 +16,7 @@ export const deletedData: DataGuard = {
   },
   // A restore retains the claim's volume instead, which the user of another command may not do.
   warn({ now, wanted }, { list, restore }) {
-    if (restore || !now || !wanted || sameJson(now.spec, wanted.spec) || isOf(now, ...Object.values(names)))
-      return undefined;
+    if (restore || !now || !wanted || sameJson(now.spec, wanted.spec) || !isCustomKind(now)) return undefined;
     const claim = list(PersistentVolumeClaim, 'whether its operator will delete claims')?.find(
       ({ metadata }) => metadata.ownerReferences?.some(({ uid }) => uid === now.metadata.uid),
     );

@@ -8,12 +8,11 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { deployerName } from '../applications/application-names.ts';
 import { conditionTypes, currentRelease, releaseName } from '../applications/application-state.ts';
 import { overdueCheck } from '../applications/deployer-heartbeat.ts';
-import { storedReference, templateHolderOf, traitsOf } from '../names.ts';
+import { groupKindOf, isCustomKind, storedReference, templateHolderOf, traitsOf } from '../names.ts';
 import { Application, Job, type Resource, Service } from '../resources.ts';
 import { resourcesWith } from '../resources-by-trait.ts';
 import type { Traits } from '../traits.ts';
 import { byConditions } from './conditions.ts';
-import { groupKindOf, isCustom } from './custom-members.ts';
 import { isKind, type Related } from './related.ts';
 
 type HealthOf = (object: KubeObject, related: Related) => Health | undefined;
@@ -47,7 +46,7 @@ export function observedMembers(
   return (status?.objects ?? []).map(storedReference).flatMap((member) => {
     const { kind, namespace, name, run, kept } = member;
     if (kept !== undefined || namespace !== metadata.namespace) return [];
-    const served = isCustom(member) ? related?.servedKinds?.() : undefined;
+    const served = isCustomKind(member) ? related?.servedKinds?.() : undefined;
     const resource = (served ?? observedKinds).get(groupKindOf(member));
     if (!resource && !served) return [];
     const role = run ? undefined : traitsOf(member).member;
@@ -64,7 +63,7 @@ export function optionalKindsOf(object: KubeObject): Resource<KubeObject>[] {
 
 /** Returns whether such a member need only exist, so that its metadata suffices. */
 export function needsOnlyMetadata(resource: Resource<KubeObject>): boolean {
-  return traitsOf(resource).health === 'conditions' && !isCustom(resource);
+  return traitsOf(resource).health === 'conditions' && !isCustomKind(resource);
 }
 
 /** Returns the health of the serving members and the problems of the others, worst first. Applications need only exist. */
