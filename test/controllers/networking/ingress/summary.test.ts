@@ -97,6 +97,17 @@ it('an Ingress lists the hosts that another namespace owns', () => {
   expect(changedAnnotations(second, summary)['gantry.dev/taken-hosts']).toBe('shop.example');
 });
 
+it('the message about a taken catch-all host starts as released clients expect', () => {
+  const [first, second] = [ingress('first', { '/': 'web' }), ingress('second', { '/': 'web' })];
+  second.metadata.namespace = 'other';
+  const { summaries, problems } = decideRoutes(world([first, second]));
+  const summary = { ...summaries.get('other/second')!, problems: problems.get('other/second') };
+  expect(changedAnnotations(second, summary)).toMatchObject({
+    'gantry.dev/taken-hosts': '*',
+    'gantry.dev/problems': expect.stringContaining('HostTaken: the catch-all host (rules without a host): '),
+  });
+});
+
 it("the proxies ignore the controller's own reports on an Ingress, but no other change", () => {
   const old = { ...ingress('shop', { 'shop.example/': 'web' }), kind: 'Ingress' };
   const isReport = (metadata: object, more: object = {}): boolean =>
