@@ -159,7 +159,9 @@ type Components = Awaited<ReturnType<typeof createComponents>>;
 async function createComponents(base: Omit<AgentContext, 'records'>) {
   const { flags, config, client, logger } = base;
   const { name: node, logDirectory, shutdownGraceSeconds: graceSeconds } = flags;
-  const records = () => agent.records;
+  // The network is the exception: running tasks send DNS queries as soon as its server listens.
+  let hasAgent = false;
+  const records = () => (hasAgent ? agent.records : []);
   const evict: NodeAgent['evict'] = (...eviction) => agent.evict(...eviction);
   const onChange = () => registration.wake();
   const context: AgentContext = { ...base, records };
@@ -225,6 +227,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
     usageOf: (uid) => resources.usage.statusOf(uid),
     usageGapMs: () => knownServers(config).usageGapMs,
   });
+  hasAgent = true;
   resources.usage.onSample(() => {
     agent.usageChanged();
     resources.overcommit?.follow();

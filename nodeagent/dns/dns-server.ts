@@ -59,7 +59,7 @@ export class DnsServer {
     const socket = createSocket(isIP(address) === 6 ? 'udp6' : 'udp4');
     socket.on('message', (message, { address: from, port: fromPort }) => {
       if (!this.#options.isOwn(from)) return;
-      this.#respond(message, { transport: 'udp', from }, (answer) => {
+      void this.#respond(message, { transport: 'udp', from }, (answer) => {
         if (this.#udp === socket) socket.send(answer, fromPort, from, () => {});
       });
     });
@@ -91,7 +91,7 @@ export class DnsServer {
     connection.on('error', () => connection.destroy());
     connection.on('data', (chunk) => {
       for (const message of frames.read(chunk))
-        this.#respond(
+        void this.#respond(
           message,
           { transport: 'tcp', from: connection.remoteAddress ?? '' },
           (answer) => connection.writable && connection.write(framed(answer)),
@@ -99,16 +99,17 @@ export class DnsServer {
     });
   }
 
-  #respond(
+  async #respond(
     message: Buffer,
     { transport, from }: { transport: Transport; from: string },
     reply: (answer: Buffer) => void,
-  ): void {
-    const isRecursive = !this.#options.hasOwnResolvers?.(from);
-    answerMessage({ ...this.#options, isRecursive }, message, transport)
-      .then((answer) => answer && reply(answer))
-      .catch((error: unknown) => {
-        this.#options.logger.warn({ err: error }, 'failed to respond to a DNS query');
-      });
+  ): Promise<void> {
+    try {
+      const isRecursive = !this.#options.hasOwnResolvers?.(from);
+      const answer = await answerMessage({ ...this.#options, isRecursive }, message, transport);
+      if (answer) reply(answer);
+    } catch (error) {
+      this.#options.logger.warn({ err: error }, 'failed to respond to a DNS query');
+    }
   }
 }

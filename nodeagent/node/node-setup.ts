@@ -62,10 +62,7 @@ export interface AgentContext {
   programs: AgentPrograms;
   /** The agent's own PATH. GPU vendors' programs are not always in the system's directories. */
   searchPath: string;
-  /**
-   * Returns the agent's stored state of each task on the node. Do not call this during setup: it needs the
-   * NodeAgent object, which is created after the agent's components.
-   */
+  /** Returns the agent's stored state of each task on the node. The list is empty during setup. */
   records: () => TaskRecord[];
 }
 

@@ -894,7 +894,9 @@ describe('a task with its own network', () => {
     const command = [
       'sh',
       '-c',
-      'while sleep 0.05; do wget -q -O /dev/null http://near.default.task.network && echo ok || echo failed; done',
+      // The first loop does not wait for responses, so that queries arrive at every stage of the agent's start.
+      `while sleep 0.1; do timeout 1 nslookup near.default.task.network & done >/dev/null 2>&1 &
+      while sleep 0.05; do wget -q -O /dev/null http://near.default.task.network && echo ok || echo failed; done`,
     ];
     await apply({
       apiVersion: 'gantry.dev/v1',

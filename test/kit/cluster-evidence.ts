@@ -33,7 +33,7 @@ export function evidenceScript(directories: readonly string[]): string {
   return `set +e; exec 2>&1
 logs=$(find ${directories.map(shellQuoted).join(' ')} -maxdepth 3 -regex '.*/logs/[^/]*.log' ! -name 'audit*' ! -empty 2>/dev/null)
 [ -n "$logs" ] || exit 0
-echo "$logs" | xargs -d '\\n' tail -v -n 8 | cut -c -400
+echo "$logs" | xargs -d '\\n' tail -v -n 16 | cut -c -400
 echo '==> gantry get events -A <=='; gantry get events -A 2>&1 | tail -n 30 | cut -c -400
 echo '==> gantry why <=='; gantry why 2>&1 | head -n 60`;
 }

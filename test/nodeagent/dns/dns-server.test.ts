@@ -156,6 +156,18 @@ describe('over UDP', () => {
     await own.close();
   });
 
+  test('the server keeps running when it fails to look up a client', async () => {
+    const hasOwnResolvers = vi.fn().mockImplementationOnce(() => {
+      throw new Error('the tasks are not known');
+    });
+    const forwarder = new Forwarder({ resolvers: () => [], clock: systemClock });
+    const own = new DnsServer({ zone, forwarder, isOwn, hasOwnResolvers, logger: silentLogger });
+    const client = new Resolver({ timeout: 100, tries: 10 });
+    client.setServers([`127.0.0.1:${await own.listen('127.0.0.1', 0)}`]);
+    expect(await client.resolve4('web.default.svc.dev')).not.toEqual([]);
+    await own.close();
+  });
+
   test('the server responds with SERVFAIL when no upstream resolver responds', async () => {
     const lonely = serverOver([9]);
     const lonelyPort = await lonely.listen('127.0.0.1', 0);
