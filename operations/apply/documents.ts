@@ -15,6 +15,7 @@ import {
   Lexer,
   type Node,
   parseAllDocuments,
+  type Scalar,
   visit,
   type YAMLError,
   type YAMLMap,
@@ -40,19 +41,36 @@ export interface SourceDocument {
   hasAmbiguousScalars: boolean;
 }
 
+export interface ReadOptions {
+  /**
+   * Accepts duplicate keys as Helm does: the last value wins. Receives a warning for each, which names the template if
+   * the document has Helm's `# Source:` comment.
+   */
+  onDuplicateKey?(warning: string): void;
+}
+
 /** Parses all documents, skipping empty ones. Throws ApiError BadRequest for the first error. */
-export function readDocuments(bytes: Uint8Array, file: string): SourceDocument[] {
+export function readDocuments(bytes: Uint8Array, file: string, options: ReadOptions = {}): SourceDocument[] {
   if (bytes.length > maxBytes) throw new ApiError('BadRequest', `${file}: larger than ${maxBytes >> 20} MiB`);
   // Convert each bare carriage return to a newline. Files from classic Mac OS use bare carriage returns as
   // line endings.
   const whole = new SourceText(file, decoded(bytes, file).replace(/\r(?!\n)/g, '\n'));
   return partsOf(whole).flatMap((source) =>
-    parsed(source).flatMap((document) => {
+    parsed(source).flatMap((document, index, all) => {
       const [problem] = document.errors;
       if (problem) throw errorAt(source.placeAt(problem.pos[0]), yamlMessage(problem));
       const { contents } = document;
       if (contents === null || (isScalar(contents) && contents.value === null)) return [];
-      return [{ document, source, hasAmbiguousScalars: checkTree(document, source) }];
+      const heading = source.text.slice(all[index - 1]?.range[1] ?? 0, contents.range[0]);
+      const template = /^# Source: (.+)/m.exec(heading)?.[1];
+      const onDuplicate = (key: Scalar): void => {
+        const place = placeOf(key, source);
+        if (!options.onDuplicateKey) throw errorAt(place, 'duplicate key');
+        options.onDuplicateKey(
+          `${template ?? `${file}:${place.line}`}: duplicate key "${key.value}"; the last value is used`,
+        );
+      };
+      return [{ document, source, hasAmbiguousScalars: checkTree({ document, source }, onDuplicate) }];
     }),
   );
 }
@@ -108,7 +126,7 @@ function parsed({ text, file }: SourceText): Document.Parsed[] {
     // its length.
     const documents = parseAllDocuments(text.replace(/^\uFEFF/gm, '\n'), {
       ...kubernetesYaml,
-      // Disable the YAML parser's duplicate key check, which takes quadratic time. `requireUniqueKeys` checks
+      // Disable the YAML parser's duplicate key check, which takes quadratic time. `duplicateKeys` checks
       // for duplicates instead.
       uniqueKeys: false,
       prettyErrors: false,
@@ -132,18 +150,21 @@ function yamlMessage({ code, message }: YAMLError): string {
 }
 
 /**
- * Throws if a YAML document has duplicate or non-scalar keys, undefined aliases, non-finite numbers or too
+ * Throws if a YAML document has non-scalar keys, undefined aliases, non-finite numbers or too
  * much nesting. The checks run on the syntax tree, so that errors can give a position in the file.
  *
  * Returns true if the document has an unquoted value such as `no`, which YAML parses as a boolean. The caller
  * then knows to convert such values back to text in fields that expect a string.
  */
-function checkTree(document: Document.Parsed, source: SourceText): boolean {
+function checkTree(
+  { document, source }: Pick<SourceDocument, 'document' | 'source'>,
+  onDuplicate: (key: Scalar) => void,
+): boolean {
   let hasAmbiguousScalars = false;
   visit(document, {
     Node: (_key, node, path) => {
       if (path.length > 2 * maxDepth) throw errorAt(placeOf(node, source), 'nested too deeply');
-      if (isMap(node)) requireUniqueKeys(node, source);
+      if (isMap(node)) for (const key of duplicateKeys(node)) onDuplicate(key);
     },
     Pair: (_key, { key }) => {
       if (isNode(key) && !isScalar(key) && !isAlias(key))
@@ -162,11 +183,11 @@ function checkTree(document: Document.Parsed, source: SourceText): boolean {
   return hasAmbiguousScalars;
 }
 
-function requireUniqueKeys({ items }: YAMLMap, source: SourceText): void {
+function* duplicateKeys({ items }: YAMLMap): Generator<Scalar> {
   const known = new Set<unknown>();
   for (const { key } of items) {
     if (!isScalar(key) || key.value === '<<') continue;
-    if (known.has(key.value)) throw errorAt(placeOf(key, source), 'duplicate key');
+    if (known.has(key.value)) yield key;
     known.add(key.value);
   }
 }

@@ -6,7 +6,7 @@ import { isAlias, isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar }
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../lib/json.ts';
 import { metadataFields, withStringScalars } from './ambiguous-scalars.ts';
-import { placeOf, plainValue, readDocuments, type SourceDocument } from './documents.ts';
+import { placeOf, plainValue, type ReadOptions, readDocuments, type SourceDocument } from './documents.ts';
 import { errorAt, type Place } from './source-text.ts';
 
 /** One object of a manifest file, with its source position. */
@@ -26,8 +26,8 @@ export interface Manifest {
 /**
  * Parses a manifest file. `file` is used only in messages. Throws ApiError BadRequest for the first error.
  */
-export function parseManifests(bytes: Uint8Array, file: string): Manifest[] {
-  return readDocuments(bytes, file).flatMap((origin) => {
+export function parseManifests(bytes: Uint8Array, file: string, options: ReadOptions = {}): Manifest[] {
+  return readDocuments(bytes, file, options).flatMap((origin) => {
     const value = plainValue(origin);
     if (!Array.isArray(value)) return objectsOf(value, [], { origin });
     return value.flatMap((item, index) => objectsOf(item, [String(index)], { origin }));
@@ -139,7 +139,7 @@ function* nodesOn({ document }: SourceDocument, segments: readonly string[]): Ge
 
 function childOf(node: unknown, segment: string): Found | undefined {
   if (isMap(node)) {
-    const pair = node.items.find(({ key }: Pair) => isScalar(key) && String(key.value) === segment);
+    const pair = node.items.findLast(({ key }: Pair) => isScalar(key) && String(key.value) === segment);
     return pair && isNode(pair.key) ? { mark: pair.key, value: pair.value } : undefined;
   }
   const item = isSeq(node) ? node.items[Number(segment)] : undefined;
