@@ -60,6 +60,7 @@ export async function deployCommit(
     origin = await workshop.repository.checkOut(access, application.spec.source!, head.ref);
     const objects = await objectsOfCheckout(access, application, {
       ...workshop,
+      commit: origin.commit,
       onWarning: (text) => warnings.add(text),
     });
     for (const text of warnings) workshop.onLog(`Warning: ${text}`);
@@ -99,7 +100,15 @@ export async function deployCommit(
 async function objectsOfCheckout(
   access: AppAccess,
   { metadata, spec, status }: Application,
-  { repository, buildTools, clientWith, env, onLog, onWarning }: Workshop & { onWarning(text: string): void },
+  {
+    repository,
+    buildTools,
+    clientWith,
+    env,
+    onLog,
+    onWarning,
+    commit,
+  }: Workshop & { commit: string; onWarning(text: string): void },
 ): Promise<AnyObject[]> {
   const { client, namespace, signal } = access;
   const { directory } = repository;
@@ -124,6 +133,7 @@ async function objectsOfCheckout(
       env,
       signal,
       paths: spec.source!.paths,
+      commit,
       values: spec.values ?? {},
       preview,
       isFirstRelease: status.release === undefined,

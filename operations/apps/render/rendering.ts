@@ -9,6 +9,8 @@ export interface RenderRequest extends ToolContext {
   access: AppAccess;
   /** Normalized paths relative to `directory`, which is the root of the checkout. All of them exist. */
   paths: readonly string[];
+  /** The full ID of the commit that is checked out. */
+  commit: string;
   values: Readonly<Record<string, string>>;
   /** The name of the preview, if the application is one. */
   preview: string | undefined;
