@@ -84,6 +84,11 @@ const specShape = describedObject('Where the application comes from, and how it 
     ),
     '10m',
   ),
+  waitBeforePostHooks: optional(
+    flag(
+      "Whether a chart's workloads must be ready before its post-install, post-upgrade and post-rollback hooks run, as with helm --wait. The deployer sets it for an application that a version of Gantry before 0.3 has released.",
+    ),
+  ),
   notify: optional(notifyShape),
   drift: withDefault(
     oneOf(
@@ -122,6 +127,8 @@ const releaseShape = closedObject({
   values: optional(stringMap("The template's parameters that were set, and those that cannot change.")),
   notes: optional(text("The template's instructions for using the application.")),
   restores: optional(count('For a rollback, the number of the release that it returns to.')),
+  helmRevision: optional(count('For a chart, the revision of the Helm release, as helm history shows it.')),
+  deletionHooks: optional(flag('Whether the release has hooks that gantry app delete runs.')),
   message: optional(text('Why the release failed.')),
   warnings: optional(list(text('A warning.'), 'What the release could not do as its files say.')),
   images: optional(
