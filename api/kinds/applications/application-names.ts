@@ -67,6 +67,11 @@ export const webhookPort = 8080;
 /** The Secrets with a namespace's age keys. A preview gets the second under the name of the first. */
 export const ageKeySecrets = { own: 'gantry-age-key', previews: 'gantry-age-key-previews' } as const;
 
+/** The keys of the Git Secret that configure commit statuses start with this. A preview must not get them. */
+export const commitStatusKeyPrefix = 'commit-status-';
+/** The largest number of commit statuses that an application remembers: one for each preview, and those yet to be posted. */
+export const maxCommitStatuses = 200;
+
 /** The largest number of objects in one application. */
 export const maxObjects = 5000;
 /** The largest number of branches that an application lists for previews. */

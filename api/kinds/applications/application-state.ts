@@ -13,6 +13,8 @@ export const conditionTypes = {
   source: 'SourceAvailable',
   deployer: 'DeployerCreated',
   previews: 'PreviewsCreated',
+  /** Present only while the Git server does not accept a commit status. */
+  commitStatus: 'CommitStatusPosted',
 } as const;
 
 export const shortCommit = (commit: string): string => commit.slice(0, 7);

@@ -166,6 +166,7 @@ function deliveryHealth(application: Application, related: Related, healthOf: He
     [`${conditionTypes.released}=Unknown`]: 'Progressing',
     [`${conditionTypes.released}=False`]: 'Degraded',
     [`${conditionTypes.previews}=False`]: 'Degraded',
+    [`${conditionTypes.commitStatus}=False`]: 'Degraded',
   });
   const isStopped = ofDeployer
     ? ofDeployer.state === 'Suspended'
