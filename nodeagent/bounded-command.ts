@@ -4,6 +4,7 @@
  */
 import { constants } from 'node:os';
 import { messageOf } from '../lib/errors.ts';
+import { startInGroup } from '../lib/process-group.ts';
 import { toolOptions } from './command.ts';
 
 export interface BoundedOutcome {
@@ -19,10 +20,9 @@ export interface BoundedOutcome {
 export interface BoundedOptions {
   cwd?: string;
   env: NodeJS.ProcessEnv;
-  detached?: boolean;
   signal: AbortSignal;
   maxBytes: number;
-  /** Terminates the command on abort. By default, only the command's own process is killed. */
+  /** Kills, on abort, what the command has started outside its process group. The group is killed afterwards. */
   kill?: (pid: number) => Promise<void> | void;
 }
 
@@ -32,7 +32,10 @@ export async function boundedCommand(
   { signal, maxBytes, kill, ...options }: BoundedOptions,
 ): Promise<BoundedOutcome> {
   const { execa } = await import('execa');
-  const child = execa(command, args, { ...toolOptions, ...options, stdin: 'ignore', buffer: false });
+  const stop = new AbortController();
+  const { child } = startInGroup({ signal: stop.signal, graceMs: 0 }, (group) =>
+    execa(command, args, { ...toolOptions, ...options, ...group, stdin: 'ignore', buffer: false }),
+  );
   const chunks: Buffer[] = [];
   let bytes = 0;
   const take = (chunk: Buffer): void => {
@@ -44,10 +47,7 @@ export async function boundedCommand(
   const end = async (): Promise<void> => {
     if (child.pid === undefined) return;
     await kill?.(child.pid);
-    child.kill('SIGKILL');
-    // Close the output pipes, because the killed command's child processes may hold them open indefinitely.
-    child.stdout.destroy();
-    child.stderr.destroy();
+    stop.abort();
   };
   const onAbort = (): void => void end();
   signal.addEventListener('abort', onAbort, { once: true });

@@ -4,8 +4,8 @@
  * every task start, use start-command.ts, which costs the agent less CPU per call.
  */
 import { ApiError } from '../api/meta/api-error.ts';
-import { systemClock } from '../lib/clock.ts';
 import { ownEngines, withEngines } from '../lib/engines.ts';
+import { type LimitedProgram, startInGroup } from '../lib/process-group.ts';
 
 export const toolEnvironment = {
   PATH: withEngines(ownEngines),
@@ -41,6 +41,12 @@ export interface CommandOptions {
 
 export const defaultTimeoutMs = 60_000;
 export const maxOutputBytes = 64 * 2 ** 20;
+export const toolGraceMs = 1000;
+
+export function stopReasonOf({ stoppedBy }: LimitedProgram<unknown>, timeoutMs: number): string | undefined {
+  const reason = stoppedBy();
+  return reason && { timeout: `timed out after ${timeoutMs} ms`, abort: 'The operation was aborted' }[reason];
+}
 
 /**
  * Runs a command to completion without throwing on a non-zero exit code. The exit code is undefined if the
@@ -59,33 +65,20 @@ export async function tryCommand(
   }: CommandOptions = {},
 ): Promise<CommandOutcome> {
   const { execa } = await import('execa');
-  const child = execa(command, args, {
-    ...toolOptions,
-    ...(cwd === undefined ? {} : { cwd }),
-    env,
-    input,
-    encoding: 'buffer',
-    stripFinalNewline: false,
-    maxBuffer: maxOutputBytes,
-  });
-  let stopReason: string | undefined;
-  // Do not use the execa library's timeout option, because execa then waits for the command's pipes to close.
-  // A child process of the command may keep those pipes open.
-  const stop = (reason: string, killSignal: NodeJS.Signals): void => {
-    if (child.pid !== undefined && child.kill(killSignal)) stopReason ??= reason;
-    child.stdout.destroy();
-    child.stderr.destroy();
-  };
-  const timer =
-    timeoutMs > 0
-      ? systemClock.after(timeoutMs, () => stop(`timed out after ${timeoutMs} ms`, 'SIGKILL'))
-      : undefined;
-  const onAbort = (): void => stop('The operation was aborted', 'SIGTERM');
-  signal?.addEventListener('abort', onAbort, { once: true });
-  if (signal?.aborted) onAbort();
-  const result = await child;
-  timer?.cancel();
-  signal?.removeEventListener('abort', onAbort);
+  const program = startInGroup({ timeoutMs, signal, graceMs: toolGraceMs }, (group) =>
+    execa(command, args, {
+      ...toolOptions,
+      ...group,
+      ...(cwd === undefined ? {} : { cwd }),
+      env,
+      input,
+      encoding: 'buffer',
+      stripFinalNewline: false,
+      maxBuffer: maxOutputBytes,
+    }),
+  );
+  const result = await program.child;
+  const stopReason = stopReasonOf(program, timeoutMs);
   const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString(encoding);
   const exitCode = stopReason !== undefined || result.isMaxBuffer ? undefined : result.exitCode;
   const cause = result.cause instanceof Error ? result.cause.message : undefined;

@@ -4,6 +4,7 @@
  */
 import { type FileHandle, open, rm, stat } from 'node:fs/promises';
 import { undefinedIfCode } from '../lib/errors.ts';
+import { startInGroup } from '../lib/process-group.ts';
 import { toolOptions } from './command.ts';
 
 export type Unlock = () => Promise<void>;
@@ -28,5 +29,7 @@ async function flock({ fd }: FileHandle, signal: AbortSignal): Promise<void> {
   const { execa } = await import('execa');
   // The types of execa list only the descriptors up to 9, although it passes on any.
   const stdio = ['ignore', 'ignore', 'pipe', fd as 3] as const;
-  await execa('flock', ['3'], { ...toolOptions, stdio, cancelSignal: signal, reject: true });
+  await startInGroup({ signal }, (group) =>
+    execa('flock', ['3'], { ...toolOptions, ...group, stdio, reject: true }),
+  ).child;
 }

@@ -14,6 +14,7 @@ import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { listPages } from '../../client/list-pages.ts';
 import { isJsonObject, sameJson } from '../../lib/json.ts';
+import { startInGroup } from '../../lib/process-group.ts';
 
 export interface Schema {
   properties?: Record<string, Schema>;
@@ -51,7 +52,9 @@ export async function schemasOfBuild(directory: string): Promise<ApiSchemas> {
   const module = join(directory, 'dist/cluster/testing.js');
   if (!existsSync(module)) throw new Error(`${module} does not exist`);
   const args = ['--input-type=module', '--eval', printSchemas(pathToFileURL(module))];
-  const { failed, stdout, stderr } = await execa(process.execPath, args, { reject: false, timeout: 120_000 });
+  const { failed, stdout, stderr } = await startInGroup({ timeoutMs: 120_000 }, (group) =>
+    execa(process.execPath, args, { ...group, reject: false }),
+  ).child;
   if (failed) throw new Error(/^\w*Error\b.*/m.exec(stderr)?.[0] ?? 'its API server did not start');
   return JSON.parse(stdout) as ApiSchemas;
 }

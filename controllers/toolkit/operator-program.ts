@@ -12,6 +12,7 @@ import { systemClock } from '../../lib/clock.ts';
 import { systemPath } from '../../lib/engines.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { inBothCases, outboundVariables } from '../../lib/outbound/environment.ts';
+import { startInGroup } from '../../lib/process-group.ts';
 import { succeeds } from '../../lib/succeeds.ts';
 import { maxResponseBytes, sanitizeOutput } from '../autoscaling/node-pool/provider/request.ts';
 
@@ -81,36 +82,33 @@ export function runProgram({
       ...inBothCases(outboundVariables()),
       ...environment,
     };
-    const child = execa(join(directory, program), args, {
-      cwd: '/',
-      env,
-      extendEnv: false,
-      detached: true,
-      buffer: false,
-      reject: false,
-    });
+    const { child, stoppedBy } = startInGroup({ timeoutMs, signal, graceMs }, (group) =>
+      execa(join(directory, program), args, {
+        ...group,
+        cwd: '/',
+        env,
+        extendEnv: false,
+        buffer: false,
+        reject: false,
+      }),
+    );
     const [output, errors] = [new LastBytes(), new LastBytes()];
     child.stdout.on('data', (chunk: Buffer) => output.add(chunk));
     child.stderr.on('data', (chunk: Buffer) => errors.add(chunk));
     // Ignore write errors: the program may exit without reading its input.
     child.stdin.on('error', () => {}).end(JSON.stringify(input));
-    let ended: string | undefined;
-    const end = (why: string): void => {
-      ended ??= why;
-      kill(child, 'SIGTERM');
-      systemClock.after(graceMs, () => kill(child, 'SIGKILL'));
+    const endings = {
+      timeout: `timed out after ${timeoutMs / 1000} s`,
+      abort: 'was terminated because the controllers are stopping',
     };
-    const timer = systemClock.after(timeoutMs, () => end(`timed out after ${timeoutMs / 1000} s`));
-    const onAbort = (): void => end('was terminated because the controllers are stopping');
-    signal.addEventListener('abort', onAbort, { once: true });
     const finish = (result: ProgramResult): void => {
-      timer.cancel();
-      signal.removeEventListener('abort', onAbort);
       // Close the pipes, because the program's child processes could keep them open indefinitely.
       for (const stream of [child.stdout, child.stderr]) stream.destroy();
       resolve(result);
     };
     const onExit = (code: number | null, by: string | null): void => {
+      const reason = stoppedBy();
+      const ended = reason && endings[reason];
       const isDone = code === 0 && ended === undefined;
       const how = ended ?? (by ? `was killed by ${by}` : `failed with exit code ${code}`);
       const detail = sanitizeOutput(errors.text) || sanitizeOutput(output.text);
@@ -127,17 +125,6 @@ export function runProgram({
     // Wait briefly after the exit event, because the program's last output may arrive after that event.
     child.once('exit', (code, by) => void systemClock.after(outputDrainMs, () => onExit(code, by)));
   });
-}
-
-/** Sends the signal to the program's whole process group. */
-function kill({ pid }: { pid?: number | undefined }, signal: 'SIGTERM' | 'SIGKILL'): void {
-  if (pid === undefined) return;
-  try {
-    process.kill(-pid, signal);
-  } catch {
-    // Ignore the error: kill fails if the process group has already exited, and then there is nothing to
-    // stop.
-  }
 }
 
 /** Retains only the tail of a program's output, where the error message usually is. */

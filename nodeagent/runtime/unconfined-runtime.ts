@@ -159,7 +159,7 @@ export class UnconfinedRuntime implements Runtime {
       signal,
       maxBytes: maxOutputBytes,
       ...placeOf(spec),
-      detached: true,
+      // The group also has to go if the command has left only background processes, which belong to no container.
       kill: async (pid) => {
         signalProcess(await pidIn(pidFile), 'KILL');
         signalProcess(-pid, 'KILL');

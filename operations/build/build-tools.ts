@@ -9,6 +9,7 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Client } from '../../client/client.ts';
 import type { Dial } from '../../client/transport/node-request.ts';
 import { policyFlags, withEngines } from '../../lib/engines.ts';
+import { startInGroup } from '../../lib/process-group.ts';
 import { isNotFound, lowerNewSessions, withLowPriority } from './build-priority.ts';
 
 export interface BuildTools {
@@ -96,18 +97,17 @@ async function runTool(program: string, { env, signal }: Runner, run: ToolRun): 
   signal.throwIfAborted();
   const registries = env['CONTAINERS_REGISTRIES_CONF'];
   const [starter, ...words] = [...withLowPriority, program];
-  const child = execa(
-    starter,
-    [...words, ...(registries ? ['--registries-conf', registries] : []), ...run.args],
-    {
+  // A credential helper of the user may ask for a passphrase.
+  const { child } = startInGroup({ signal, mayPrompt: true }, (group) =>
+    execa(starter, [...words, ...(registries ? ['--registries-conf', registries] : []), ...run.args], {
+      ...group,
       env: { ...env, ...run.env },
-      cancelSignal: signal,
       // execa's own handler would end this process at Ctrl-C, before the temporary files are deleted.
       cleanup: false,
       stdin: 'ignore',
       buffer: false,
       reject: false,
-    },
+    }),
   );
   const lastLineOf = async (from: 'stdout' | 'stderr'): Promise<string> => {
     let [last, error] = ['', ''];

@@ -2,6 +2,7 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
+import { startInGroup } from '../../lib/process-group.ts';
 import type { Runner } from './build-tools.ts';
 import { copyContext, listContext } from './context-files.ts';
 import { errorAtLine } from './dockerfile.ts';
@@ -47,10 +48,9 @@ async function checkOut(
 ): Promise<void> {
   const git = async (...args: string[]): Promise<string> => {
     // The files get the modes of BuildKit's, whatever the user's umask is.
-    const { failed, stdout, stderr } = await execa(
-      'sh',
-      ['-c', 'umask 022 && exec git "$@"', 'sh', ...args],
-      {
+    const { failed, stdout, stderr } = await startInGroup({ signal, mayPrompt: true }, (group) =>
+      execa('sh', ['-c', 'umask 022 && exec git "$@"', 'sh', ...args], {
+        ...group,
         cwd: directory,
         env: {
           ...env,
@@ -59,12 +59,11 @@ async function checkOut(
           GIT_WORK_TREE: undefined,
           GIT_INDEX_FILE: undefined,
         },
-        cancelSignal: signal,
         cleanup: false,
         stdin: 'ignore',
         reject: false,
-      },
-    );
+      }),
+    ).child;
     signal.throwIfAborted();
     if (failed) throw errorAtLine(line, `git ${args[0]} failed: ${stderr.trim().split('\n')[0]}`);
     return stdout;

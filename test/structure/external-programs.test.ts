@@ -22,8 +22,38 @@ const exceptions: Record<string, string> = {
 };
 
 it('only the listed files import node:child_process', () => {
-  const importers = sourceFiles.filter((file) => /'(node:)?child_process'/.test(textOf(file)));
+  const importers = sourceFiles.filter((file) =>
+    /(?<!import type [^;]*)'(node:)?child_process'/.test(textOf(file)),
+  );
   expect(importers.sort()).toEqual(Object.keys(exceptions).sort());
+});
+
+/** The files that end a program without lib/process-group.ts, and why that leaves no process behind. */
+const ownKills: Record<string, string> = {
+  'api/server/workers/worker-pool.ts': 'a worker starts no program',
+  'cluster/host/process-identity.ts': 'signals recorded processes, which it has not started',
+  'cluster/install/recover-quorum.ts': 'etcd starts no program, and must not get SIGKILL',
+  'cluster/local/host-ports/relay.ts': 'the relay starts no program',
+  'controllers/workflows/workflow/expressions/evaluation-process.ts': 'the evaluator starts no program',
+  'nodeagent/distributed/mpi/leader.ts': "forwards the container's signals, and the container ends with it",
+  'nodeagent/images/compression.ts': 'a decompressor starts no program',
+  'nodeagent/probes/dial.ts': 'the relay starts no program',
+  'nodeagent/runtime/oci/attach-command.ts': 'only copies input to a container',
+  'nodeagent/runtime/oci/exec-fifo.ts': 'the shell waits in a built-in command',
+  'nodeagent/runtime/oci/exec-process.ts': "kills the command's whole session in the container",
+  'nodeagent/streams/loopback-dialer.ts': 'the helper starts no program',
+  'operations/compose/port-probe.ts': 'the timeout is that of a connection',
+  'operations/lock/guarded-program.ts': "forwards the user's signals to the program's group",
+};
+
+it('a timeout or an abort ends a program through lib/process-group.ts, apart from the listed files', () => {
+  const starters = sourceFiles.filter((file) => /'(execa|(node:)?child_process)'/.test(textOf(file)));
+  const endsProgram = (file: string): boolean =>
+    /\b(cancelSignal|killSignal|timeout: \w)|\.kill\(|\b(spawn|execFile)\([^;]*\bsignal\b/.test(
+      textOf(file).replace(/^\s*(\/\/|\/?\*).*$/gm, ''),
+    );
+  const found = starters.filter((file) => file !== 'lib/process-group.ts' && endsProgram(file));
+  expect(found.sort()).toEqual(Object.keys(ownKills).sort());
 });
 
 it.each(['cli/main.ts', 'nodeagent/main.ts'])('%s does not import execa when it starts', (program) => {

@@ -7,9 +7,9 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { Credential } from '../../../api/registry/credentials.ts';
 import { parseDockerConfig } from '../../../api/registry/docker-config.ts';
-import { systemClock } from '../../../lib/clock.ts';
 import { messageOf, undefinedIfCode } from '../../../lib/errors.ts';
 import type { Environment } from '../../../lib/outbound/environment.ts';
+import { startInGroup } from '../../../lib/process-group.ts';
 import type { CommandOutcome } from '../../command.ts';
 import { credentialFromHelper } from './node-credentials.ts';
 
@@ -65,23 +65,19 @@ async function runHelper(
   { env, signal, owner, helperTimeoutMs = 60_000 }: LoginOptions & Pick<LoginFile, 'owner'>,
 ): Promise<CommandOutcome> {
   const { execa } = await import('execa');
-  const helper = execa(program, ['get'], {
-    input,
-    env: owner ? { ...env, HOME: owner.home, XDG_RUNTIME_DIR: `/run/user/${owner.uid}` } : env,
-    ...(owner && { uid: owner.uid, gid: owner.gid }),
-    cancelSignal: signal,
-    reject: false,
-  });
-  let isLate = false;
-  // The timeout of execa would wait for the pipes to close, which a child such as gpg keeps open.
-  const timer = systemClock.after(helperTimeoutMs, () => {
-    isLate = true;
-    helper.kill();
-    helper.stdout.destroy();
-    helper.stderr.destroy();
-  });
-  const { exitCode, stdout = '', stderr = '', code } = await helper;
-  timer.cancel();
+  const { child, stoppedBy } = startInGroup(
+    { timeoutMs: helperTimeoutMs, signal, graceMs: 1000, mayPrompt: true },
+    (group) =>
+      execa(program, ['get'], {
+        ...group,
+        input,
+        env: owner ? { ...env, HOME: owner.home, XDG_RUNTIME_DIR: `/run/user/${owner.uid}` } : env,
+        ...(owner && { uid: owner.uid, gid: owner.gid }),
+        reject: false,
+      }),
+  );
+  const { exitCode, stdout = '', stderr = '', code } = await child;
+  const isLate = stoppedBy() === 'timeout';
   const failure = (code === 'ENOENT' && 'it is not on the PATH') || (isLate && 'it did not respond');
   return failure ? { exitCode: undefined, stdout: '', stderr: failure } : { exitCode, stdout, stderr };
 }

@@ -8,6 +8,7 @@ import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
 import { systemClock } from '../../../lib/clock.ts';
 import { tryParseJson } from '../../../lib/json.ts';
+import { signalGroup } from '../../../lib/process-group.ts';
 import { readIfExists } from '../../cgroup/cgroup-files.ts';
 import { toolEnvironment } from '../../command.ts';
 import { signalProcess } from '../process-id.ts';
@@ -60,7 +61,7 @@ export async function createUnderConmon(
   const pipe = supervisor.stdio[3] as Readable;
   const { timeoutMs = 60_000 } = options;
   const limit = systemClock.after(timeoutMs, () => {
-    supervisor.kill('SIGKILL');
+    if (supervisor.pid !== undefined) signalGroup(supervisor.pid, 'SIGKILL');
     killConmon(options);
     pipe.destroy(new Error(`conmon did not create the container within ${timeoutMs} ms`));
   });
@@ -74,7 +75,8 @@ export async function createUnderConmon(
 function killConmon({ runDirectory }: SupervisorOptions): void {
   // conmon may not have written its PID file yet.
   const pid = Number(readIfExists(`${runDirectory}/conmon.pid`));
-  if (pid > 0) signalProcess(pid, 'KILL');
+  // conmon leads a group, which includes a `runc create` that hangs.
+  if (pid > 0 && !signalGroup(pid, 'SIGKILL')) signalProcess(pid, 'KILL');
 }
 
 function argumentsOf(options: SupervisorOptions): string[] {

@@ -3,6 +3,8 @@
  * programs. A tenant who swaps a directory for a symbolic link during the run cannot lead it to the node's data.
  * The script ends when the agent does.
  */
+
+import { startInGroup } from '../../../lib/process-group.ts';
 import { toolOptions } from '../../command.ts';
 import { isRootless } from '../../rootless.ts';
 
@@ -43,11 +45,13 @@ export async function runConfined(
 ): Promise<void> {
   const { execa } = await import('execa');
   const isolated = ['unshare', '--mount', '--net', '--pid', '--fork', '--kill-child'];
-  const { failed, stderr, shortMessage } = await execa(
-    'setpriv',
-    ['--pdeathsig', 'KILL', ...isolated, 'sh', '-euc', confine, 'gantry-view', root, source, work, script],
-    { ...toolOptions, stdin: 'ignore', cancelSignal: signal, killSignal: 'SIGKILL' },
-  );
+  const { failed, stderr, shortMessage } = await startInGroup({ signal, graceMs: 0 }, (group) =>
+    execa(
+      'setpriv',
+      ['--pdeathsig', 'KILL', ...isolated, 'sh', '-euc', confine, 'gantry-view', root, source, work, script],
+      { ...toolOptions, ...group, stdin: 'ignore' },
+    ),
+  ).child;
   signal.throwIfAborted();
   if (failed) throw new Error((stderr || shortMessage || '').trim().slice(-400));
 }

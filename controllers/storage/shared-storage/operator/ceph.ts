@@ -1,5 +1,6 @@
 /** Runs Ceph's administration commands, and describes the parts of their output that the operator reads. */
 import { execa } from 'execa';
+import { startInGroup } from '../../../../lib/process-group.ts';
 
 /** Runs `ceph` with these arguments, and resolves with its output. Rejects with Ceph's message if it fails. */
 export type Ceph = (...args: string[]) => Promise<string>;
@@ -11,13 +12,12 @@ export const runCeph: Ceph = (...args) => runProgram('ceph', args, `ceph ${args.
 
 /** Resolves with the program's output. The message of a rejection starts with `title`. */
 export async function runProgram(program: string, args: readonly string[], title: string): Promise<string> {
-  const { failed, timedOut, stdout, stderr, originalMessage, signal, exitCode } = await execa(program, args, {
-    reject: false,
-    timeout: timeoutMs,
-    killSignal: 'SIGKILL',
-  });
+  const { child, stoppedBy } = startInGroup({ timeoutMs, graceMs: 0 }, (group) =>
+    execa(program, args, { ...group, reject: false }),
+  );
+  const { failed, stdout, stderr, originalMessage, signal, exitCode } = await child;
   if (!failed) return stdout;
-  if (timedOut) throw new Error(`${title}: no response within ${timeoutMs / 1000} s`);
+  if (stoppedBy()) throw new Error(`${title}: no response within ${timeoutMs / 1000} s`);
   throw new Error(`${title}: ${stderr.trim() || originalMessage || signal || `exit code ${exitCode}`}`);
 }
 
