@@ -5,9 +5,9 @@
  * The list in the status is not trusted, because editors can write it.
  */
 
-import { hookAnnotation, resourcePolicyAnnotation } from '../../api/kinds/applications/application-names.ts';
 import type { Member } from '../../api/kinds/applications/application-shapes.ts';
 import { belongsTo } from '../../api/kinds/applications/application-state.ts';
+import { isHelmHook, keepingMark } from '../../api/kinds/applications/sync-annotations.ts';
 import { names, traitsOf } from '../../api/kinds/names.ts';
 import { PersistentVolumeClaim, type Resource } from '../../api/kinds/resources.ts';
 import { resourcesWith } from '../../api/kinds/resources-by-trait.ts';
@@ -21,6 +21,10 @@ export interface RemovalContext {
   /** Returns undefined for a kind that the cluster does not serve. */
   resourceOf(type: Pick<Member, 'apiVersion' | 'kind'>): Promise<Resource<KubeObject> | undefined>;
   dryRun?: boolean | undefined;
+  /** Which of an object's marks protect it. Defaults to `Delete`, the deletion of the application. */
+  occasion?: 'Prune' | 'Delete';
+  /** Names something that still needs the object, apart from what goes with the objects that have the `deleted` UIDs. */
+  findUser?: (live: AnyObject, deleted: ReadonlySet<string | undefined>) => Promise<string | undefined>;
   /** Returns whether an object stays a part of the application, and so is left out of the result. */
   isSpared?: ((live: AnyObject) => boolean) | undefined;
 }
@@ -28,7 +32,7 @@ export interface RemovalContext {
 /** `absent` means that the object does not exist, or no longer belongs to the application. */
 export type Removal = { member: Member } & (
   | { outcome: 'deleted' | 'absent' }
-  | { outcome: 'kept'; reason: string }
+  | { outcome: 'kept'; reason: string; isInUse?: true }
 );
 
 /** Deletes the members in reverse order, because later ones may depend on earlier ones. Keeps those that it may not. */
@@ -37,7 +41,8 @@ export async function removeObjects(
   application: KubeObject,
   members: readonly Member[],
 ): Promise<Removal[]> {
-  const { client, resourceOf, dryRun, isSpared } = context;
+  const { client, resourceOf, dryRun, isSpared, findUser } = context;
+  const deleted = new Set<string | undefined>();
   const dataOwners = new Map<string | undefined, Map<string | undefined, string>>();
   const remove = async (member: Member): Promise<Removal | undefined> => {
     const resource = await resourceOf(member);
@@ -46,15 +51,20 @@ export async function removeObjects(
     if (isSpared?.(live as AnyObject)) return undefined;
     const { namespace, uid } = live.metadata;
     if (!dataOwners.has(namespace)) dataOwners.set(namespace, await ownersOfData(context, namespace));
-    const reason = await whyKept(client, live as AnyObject, dataOwners.get(namespace)?.get(uid));
+    const reason = await whyKept(context, live as AnyObject, dataOwners.get(namespace)?.get(uid));
     if (reason !== undefined) return { member, outcome: 'kept', reason };
+    const user = await findUser?.(live as AnyObject, deleted);
+    if (user) return { member, outcome: 'kept', reason: `${user} still uses it`, isInUse: true };
     await client
       .delete(resource, member, { preconditions: { uid }, propagationPolicy: 'Background', dryRun })
       .catch(undefinedIfNotFound);
+    deleted.add(uid);
     return { member, outcome: 'deleted' };
   };
   const removals: Removal[] = [];
-  for (const member of members.toReversed()) {
+  // The list is in the order in which objects first appeared, so a workload can precede the settings that it uses.
+  const hasTasks = (member: Member): number => Number(traitsOf(member).template !== undefined);
+  for (const member of members.toSorted((left, right) => hasTasks(left) - hasTasks(right)).toReversed()) {
     const removal = await remove(member).catch((error: unknown): Removal => {
       if (!hasReason(error, 'Forbidden')) throw error;
       return { member, outcome: 'kept', reason: error.message };
@@ -64,18 +74,18 @@ export async function removeObjects(
   return removals;
 }
 
-export function isHook({ metadata }: KubeObject): boolean {
-  return metadata.annotations?.[hookAnnotation] !== undefined;
+export function isHook(object: KubeObject): boolean {
+  return isHelmHook(object);
 }
 
 async function whyKept(
-  client: Client,
+  { client, occasion = 'Delete' }: RemovalContext,
   now: AnyObject,
   ownedData: string | undefined,
 ): Promise<string | undefined> {
   const { refusal } = await checkRewind(client, { now, wanted: undefined, ownedData });
-  const isMarked = now.metadata.annotations?.[resourcePolicyAnnotation] === 'keep';
-  return refusal ?? (isMarked ? 'it has helm.sh/resource-policy: keep' : undefined);
+  const mark = keepingMark(now, occasion);
+  return refusal ?? (mark && `it has ${mark}`);
 }
 
 /**

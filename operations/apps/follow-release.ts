@@ -13,6 +13,7 @@ import { taskSelectorOf } from '../../api/kinds/workloads/task-selector.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { NextDeadline } from '../../lib/next-deadline.ts';
 import { poll, repeat } from '../../lib/poll.ts';
 import type { AppliedObject } from '../apply/decide-rollback.ts';
@@ -22,7 +23,9 @@ import { followTogether } from '../progress/follow-together.ts';
 import { lastExitAmong } from '../progress/job-failure.ts';
 import { withoutProgramText } from '../why/redaction.ts';
 import type { AppAccess } from './app-access.ts';
-import { isRun } from './apply-release.ts';
+import { handOverHostNames } from './plan/hand-over.ts';
+import { isRun } from './plan/object-roles.ts';
+import { replaceStuckPods } from './plan/stuck-pods.ts';
 
 const checkMs = 2000;
 const routingTimeoutMs = 30_000;
@@ -34,13 +37,27 @@ export interface FollowRequest {
    * in which a service may crash until its database runs, and which has nothing to return to.
    */
   failFastSince?: string | undefined;
+  /** Set for a rollback, and for a release that follows a failed one. See plan/stuck-pods.ts. */
+  replacesStuckPods?: boolean | undefined;
+  /** All objects of the release. If set, its Ingresses take their host names over from those that it no longer has. */
+  objects?: readonly AnyObject[] | undefined;
 }
 
 /** Throws ApiError Conflict if a workload fails, and Timeout if the time runs out or the signal aborts. */
 export async function followRelease(
   access: AppAccess,
   applied: readonly AppliedObject[],
-  { timeoutMs, failFastSince }: FollowRequest,
+  request: FollowRequest,
+): Promise<void> {
+  await followWorkloads(access, applied, request);
+  if (request.objects) await handOverHostNames(access, request.objects);
+  await waitForBackends(access, applied);
+}
+
+export async function followWorkloads(
+  access: AppAccess,
+  applied: readonly AppliedObject[],
+  { timeoutMs, failFastSince, replacesStuckPods }: FollowRequest,
 ): Promise<void> {
   const { clock, onProgress: onUpdate } = access;
   const ended = new AbortController();
@@ -49,6 +66,12 @@ export async function followRelease(
   let wasStaged = false;
   const check = async (): Promise<void> => {
     try {
+      if (replacesStuckPods)
+        await replaceStuckPods(
+          context,
+          services.map(({ object }) => object),
+          0,
+        );
       wasStaged ||= await hasStagedRelease(context, services);
       if (failFastSince !== undefined) await requireNoFailingTask(context, services, failFastSince);
     } catch (error) {
@@ -70,7 +93,6 @@ export async function followRelease(
     () => following,
   );
   await Promise.race([following, checking]).finally(() => ended.abort());
-  await waitForBackends(access, applied);
 }
 
 /**

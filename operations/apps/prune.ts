@@ -2,11 +2,11 @@
 
 import type { Member } from '../../api/kinds/applications/application-shapes.ts';
 import { memberKey, memberOf } from '../../api/kinds/applications/application-state.ts';
+import { isHelmHook } from '../../api/kinds/applications/sync-annotations.ts';
 import { apiGroupOf } from '../../api/kinds/names.ts';
 import type { Application } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import {
-  isHook,
   type Removal,
   type RemovalContext,
   removeObjects,
@@ -14,6 +14,7 @@ import {
 import type { ClusterAccess } from '../objects/cluster-access.ts';
 import { shownName } from '../objects/resource-names.ts';
 import { type AppAccess, changeStatus } from './app-access.ts';
+import { userFinder } from './plan/live-work.ts';
 
 export interface PruneRequest extends Pick<RemovalContext, 'dryRun' | 'isSpared'> {
   /** The objects that stay. */
@@ -22,19 +23,25 @@ export interface PruneRequest extends Pick<RemovalContext, 'dryRun' | 'isSpared'
   candidates?: readonly Member[];
 }
 
-/** Reports each object that it deletes or keeps. The hooks of a Helm chart stay, as they do in Helm. */
+/**
+ * Reports each object that it deletes or keeps. Helm's hooks stay, as they do in Helm. An object that is still in use
+ * is marked `prunePending` in the status.
+ */
 export async function prune(
   access: AppAccess,
   application: Application,
   request: PruneRequest,
-): Promise<void> {
+): Promise<Removal[]> {
   const { wanted, candidates = application.status.objects ?? [], dryRun } = request;
   const staying = new Set(wanted.map((object) => memberKey(memberOf(object))));
+  const context = removalContext(access);
   const removals = await removeObjects(
     {
-      ...removalContext(access),
+      ...context,
       dryRun,
-      isSpared: (live) => isHook(live) || request.isSpared?.(live) === true,
+      occasion: 'Prune',
+      findUser: userFinder(context),
+      isSpared: (live) => isHelmHook(live) || request.isSpared?.(live) === true,
     },
     application,
     candidates.filter((member) => !staying.has(memberKey(member))),
@@ -44,6 +51,7 @@ export async function prune(
     else if (removal.outcome === 'kept' && removal.member.kept !== removal.reason)
       access.onProgress(keptText(removal));
   if (!dryRun && removals.length > 0) await forget(access, removals);
+  return removals;
 }
 
 /** Removes the objects that are gone from the status, and notes why others were kept. */
@@ -53,7 +61,9 @@ export function forget(access: AppAccess, removals: readonly Removal[]): Promise
     status.objects = (status.objects ?? []).flatMap((member) => {
       const removal = byKey.get(memberKey(member));
       if (!removal) return [member];
-      return removal.outcome === 'kept' ? [{ ...member, kept: removal.reason }] : [];
+      if (removal.outcome !== 'kept') return [];
+      const { prunePending: _pending, ...listed } = member;
+      return [{ ...listed, kept: removal.reason, ...(removal.isInUse && { prunePending: true }) }];
     });
   });
 }

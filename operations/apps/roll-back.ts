@@ -12,13 +12,23 @@ import { hostPortsAnnotation } from '../../api/kinds/services/host-ports.ts';
 import { hostAccessAnnotation } from '../../api/kinds/tasks/access-grant.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isEditable } from '../../controllers/applications/remove-objects.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { DesiredObject } from '../apply/manifest-objects.ts';
 import { type AppAccess, readApplication } from './app-access.ts';
-import { isRestorable, isRun, restoreObjects } from './apply-release.ts';
 import { followRelease } from './follow-release.ts';
+import { isRun } from './plan/object-roles.ts';
+import { carryOutRollback, isRefusal, planRollback } from './plan/rollback-plan.ts';
+import { replaceStuckPods } from './plan/stuck-pods.ts';
 import { prune, shownMember } from './prune.ts';
-import { beginRelease, desiredOfRelease, type Origin, readRelease, setOutcome } from './release-records.ts';
+import {
+  beginRelease,
+  desiredOfRelease,
+  type Origin,
+  readRelease,
+  rejectRelease,
+  setOutcome,
+} from './release-records.ts';
 import { sendRequest, type Wait, waitForRequest } from './requests.ts';
 
 /** Returns the release with the number, or else the previous one. Throws ApiError if a rollback cannot return to it. */
@@ -61,13 +71,35 @@ export async function rollBackApplication(
   if (!application.spec.source) {
     const templates =
       target.template === undefined ? undefined : await import('./templates/release-template.ts');
-    const isDone = await templates?.rollBackKeepingData(access, application, { target, wait });
-    if (!isDone) await restoreRelease(access, application, { target, wait });
+    try {
+      const isDone = await templates?.rollBackKeepingData(access, application, { target, wait });
+      if (!isDone) await restoreRelease(access, application, { target, wait });
+    } catch (error) {
+      throw await recordRefusal(access, application, { target, error });
+    }
     return target;
   }
   const request = await sendRequest(access, `rollback/${target.number}`);
   if (wait) await waitForRequest(access, request, wait);
   return target;
+}
+
+/** Records a rollback that failed before it became a release as rejected. Returns the error to throw. */
+async function recordRefusal(
+  access: AppAccess,
+  before: Application,
+  { target, error }: { target: Release; error: unknown },
+): Promise<unknown> {
+  if (!isRefusal(error)) return error;
+  const lastNumber = ({ status }: Application): number | undefined => status.releases?.at(-1)?.number;
+  if (lastNumber(await readApplication(access)) !== lastNumber(before)) return error;
+  const message = messageOf(error);
+  await rejectRelease(access, { origin: { restores: target.number }, message });
+  const reason = error instanceof ApiError ? error.reason : 'BadRequest';
+  return new ApiError(
+    reason,
+    `the rollback to ${releaseName(target)} was rejected, and changed nothing: ${message}`,
+  );
 }
 
 /** Rolls back an application that has no deployer, with the permissions of the user. */
@@ -81,23 +113,31 @@ export async function restoreRelease(
   const left = appliedRelease(application.status);
   const leftObjects =
     left && (await readRelease(access, application, left.number).catch(undefinedIfNotFound));
-  const trusted: DesiredObject[] = [];
   const warnings: string[] = [];
-  for (const one of wanted.filter(isRestorable))
-    if (await isWithinEditorsReach(access, application, one)) trusted.push(one);
-    else
-      warnings.push(
-        `${shownMember(memberOf(one.object))} kept: the role edit may not restore it; apply its earlier file`,
-      );
-  for (const text of warnings) access.onProgress(text);
+  const whyKept = async (one: DesiredObject): Promise<string | undefined> => {
+    if (await isWithinEditorsReach(access, application, one)) return undefined;
+    const reason = 'the role edit may not restore it; apply its earlier file';
+    warnings.push(`${shownMember(memberOf(one.object))} kept: ${reason}`);
+    return reason;
+  };
+  const steps = await planRollback(access, wanted, { whyKept });
   const origin = {
     ...originOfRollback(target),
     ...(warnings.length > 0 && { warnings: warnings.slice(0, 20) }),
   };
   const { release } = await beginRelease(access, { objects, origin });
   try {
-    const applied = await restoreObjects(access, trusted);
-    if (wait) await followRelease(access, applied, wait);
+    const applied = await carryOutRollback(
+      access,
+      steps,
+      wait?.timeoutMs ?? durationMs(application.spec.timeout)!,
+    );
+    if (wait) await followRelease(access, applied, { ...wait, objects, replacesStuckPods: true });
+    else
+      await replaceStuckPods(
+        access,
+        applied.map(({ object }) => object),
+      );
     const candidates = leftObjects?.map(memberOf) ?? [];
     await prune(access, application, {
       wanted: objects,

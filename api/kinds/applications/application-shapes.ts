@@ -111,6 +111,9 @@ const memberShape = closedObject({
     ),
   ),
   kept: optional(text('Why the object is still listed, although the running release does not have it.')),
+  prunePending: optional(
+    flag('Whether the object is still to be deleted, which the deployer does once nothing uses it.'),
+  ),
 });
 
 const releaseShape = closedObject({

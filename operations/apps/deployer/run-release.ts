@@ -13,9 +13,11 @@ import { durationMs } from '../../../lib/duration.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { UsageError } from '../../../lib/usage-error.ts';
 import { type AppAccess, changeStatus } from '../app-access.ts';
-import { applyInOrder, isRun, restoreObjects } from '../apply-release.ts';
+import { applyInOrder, isRun } from '../apply-release.ts';
 import { followRelease } from '../follow-release.ts';
 import { deleteFinishedHooks, runHooks } from '../hooks.ts';
+import { handOver } from '../plan/hand-over.ts';
+import { carryOutRollback, planRollback } from '../plan/rollback-plan.ts';
 import { prune } from '../prune.ts';
 import { desiredOfRelease, setOutcome } from '../release-records.ts';
 
@@ -70,6 +72,7 @@ async function runRelease(
   const failFastSince = currentRelease(application.status) && release.time;
   access.onProgress(`starting ${releaseName(release)}`);
   await runHooks(access, hooks, { stage: 'pre', release: release.number, timeoutMs });
+  if (release.restores === undefined) await handOver(access, wanted, { timeoutMs });
   const applied =
     release.restores === undefined
       ? await applyInOrder(
@@ -77,8 +80,13 @@ async function runRelease(
           wanted.filter((one) => !hooks.includes(one)),
           timeoutMs,
         )
-      : await restoreObjects(access, wanted);
-  await followRelease(access, applied, { timeoutMs, failFastSince });
+      : await carryOutRollback(access, await planRollback(access, wanted), timeoutMs);
+  await followRelease(access, applied, {
+    timeoutMs,
+    failFastSince,
+    objects,
+    replacesStuckPods: release.restores !== undefined,
+  });
   await runHooks(access, hooks, { stage: 'post', release: release.number, timeoutMs });
   await pruneAfter(access, application, { wanted: objects });
   await setOutcome(access, release, { phase: 'Succeeded', objects });
@@ -93,7 +101,12 @@ async function restoreCurrent(
   const current = currentRelease(application.status)!;
   const wanted = await desiredOfRelease(access, application, current.number);
   access.onProgress(`${releaseName(release)} failed; restoring ${releaseName(current)}`);
-  await followRelease(access, await restoreObjects(access, wanted), { timeoutMs });
+  const applied = await carryOutRollback(access, await planRollback(access, wanted), timeoutMs);
+  await followRelease(access, applied, {
+    timeoutMs,
+    objects: wanted.map(({ object }) => object),
+    replacesStuckPods: true,
+  });
   // A failed migration stays until the next release, so that its logs can be read.
   await pruneAfter(access, application, {
     wanted: wanted.map(({ object }) => object),
