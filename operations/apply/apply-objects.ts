@@ -20,7 +20,8 @@ import {
   type RerunWait,
   validateNewRun,
 } from './rerun.ts';
-import { omitAutoscaledReplicas } from './scaled-replicas.ts';
+import { omitAutoscaledReplicas, type ReleaseScope, withAutoscaledReplicas } from './scaled-replicas.ts';
+import { withOwnableKeys, withRemovedKeys } from './secret-keys.ts';
 import {
   applyWrite,
   clientSideManager,
@@ -73,6 +74,8 @@ export interface ApplySettings {
   serverSide?: ServerSide;
   /** If unset, replacing a job that is still running fails. */
   rerunWait?: RerunWait;
+  /** The release of an application to which the objects belong. */
+  release?: ReleaseScope | undefined;
 }
 
 /**
@@ -87,7 +90,7 @@ export async function applyTogether(
   for (let attempt = 1; ; attempt++) {
     try {
       const steps: Step[] = [];
-      for (const wanted of group) steps.push(await decideStep(client, wanted, settings.serverSide));
+      for (const wanted of group) steps.push(await decideStep(client, wanted, settings));
       await requireStoredTemplates(client, steps);
       return await executeOrRerun(client, { group, steps }, settings);
     } catch (error) {
@@ -129,12 +132,12 @@ interface Rerun {
 }
 
 async function rerun(client: Client, { wanted, old }: Rerun, settings: ApplySettings): Promise<AnyObject> {
-  const { clientDryRun, parameters, serverSide, rerunWait } = settings;
+  const { clientDryRun, parameters, rerunWait } = settings;
   if (clientDryRun) return wanted.object;
   await validateNewRun(client, wanted, parameters);
   if (parameters.dryRun) return previewNewRun(client, wanted, parameters);
   await deletePreviousRun(client, old, rerunWait);
-  const step = await decideStep(client, wanted, serverSide);
+  const step = await decideStep(client, wanted, settings);
   if (step.before) throw new ApiError('AlreadyExists', 'another client has replaced the job');
   return (await executeSteps(client, [step], parameters))[0]!.object;
 }
@@ -162,7 +165,11 @@ async function requireStoredTemplates(client: Client, steps: readonly Step[]): P
   }
 }
 
-async function decideStep(client: Client, wanted: DesiredObject, asked?: ServerSide): Promise<Step> {
+async function decideStep(
+  client: Client,
+  wanted: DesiredObject,
+  { serverSide: asked, release }: ApplySettings,
+): Promise<Step> {
   const { resource, object } = wanted;
   if (!object.metadata.name)
     throw new UsageError('apply requires metadata.name; use `gantry create` for objects with generateName');
@@ -170,14 +177,17 @@ async function decideStep(client: Client, wanted: DesiredObject, asked?: ServerS
   const live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);
   if (asked || needsServer(modified, live)) {
     const how = asked ?? serverSideFallback;
-    const write = applyWrite(wanted, how);
+    const scaled = release?.isRollback
+      ? await withAutoscaledReplicas(client, wanted, release.objects)
+      : wanted;
+    const write = applyWrite({ ...wanted, object: withOwnableKeys(scaled.object, live, how) }, how);
     if (live === undefined) return { verb: 'created', object, write };
     return { verb: 'configured', before: live, object: live, write, successor: how.fieldManager };
   }
   if (live === undefined)
     return { verb: 'created', object: modified, write: { verb: 'create', resource, draft: modified } };
-  const merge = threeWayMergePatch(lastAppliedOf(live), modified, live);
-  const { body, ...spared } = await omitAutoscaledReplicas(client, wanted, { live, body: merge });
+  const merge = withRemovedKeys(threeWayMergePatch(lastAppliedOf(live), modified, live), object, live);
+  const { body, ...spared } = await omitAutoscaledReplicas(client, wanted, { live, body: merge, release });
   if (Object.keys(body).length === 0) return { verb: 'unchanged', before: live, object: live, ...spared };
   const known = live.metadata.annotations?.[lastAppliedAnnotation] !== undefined;
   return {

@@ -34,7 +34,7 @@ export class FileSet {
           .filter(([, content]) => isText(content) === (encoding === 'utf8'))
           .map(([key, content]) => [key, content.toString(encoding)]),
       );
-    // A Secret uses `data`, because with `stringData` an apply would not remove the keys of deleted files.
+    // A Secret uses `data`, because with `stringData` kubectl would not remove the keys of deleted files.
     const data =
       kind === 'Secret'
         ? { data: encoded('base64') }
