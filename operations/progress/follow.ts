@@ -11,6 +11,7 @@ import { poll } from '../../lib/poll.ts';
 import { type WaitTarget, waitForObject } from '../objects/object-wait.ts';
 import { shownName } from '../objects/resource-names.ts';
 import type { WatchContext } from '../watch/streams.ts';
+import { expiredRunProgress } from './expired-run.ts';
 import { jobProgress, notRunningReasons } from './job-progress.ts';
 import type { Progress } from './progress.ts';
 import { type ReadContext, readProgress } from './readers.ts';
@@ -33,7 +34,8 @@ export interface FollowOptions extends Omit<ReadContext, keyof WatchContext> {
 /**
  * Returns when the object is done. An outage of the API server does not end the wait, because the rollout
  * continues meanwhile. Throws one of these ApiErrors:
- * - NotFound, if the object does not exist, or is deleted or replaced by another of the same name.
+ * - NotFound, if the object does not exist, or is deleted or replaced by another of the same name. A run that its TTL
+ *   has deleted counts by its result.
  * - Conflict, if it is stuck.
  * - Timeout, if the timeout expires or the context's signal aborts first.
  */
@@ -79,12 +81,18 @@ function progressReader(
   { resource, key }: WaitTarget<KubeObject>,
 ): () => Promise<Progress> {
   let { uid } = key;
+  let known = context.applied?.find(({ object }) => object.metadata.uid === uid)?.object;
   const read = async (): Promise<Progress> => {
     const object = await context.client.get(resource, key).catch((error: unknown) => {
       if (uid === undefined || !hasReason(error, 'NotFound')) throw error;
     });
     uid ??= object?.metadata.uid;
-    if (object && object.metadata.uid === uid) return readProgress(object as AnyObject, context);
+    if (object && object.metadata.uid === uid) {
+      known = object as AnyObject;
+      return readProgress(known, context);
+    }
+    const result = known && (await expiredRunProgress(context, { resource, object: known }));
+    if (result) return result;
     throw new ApiError('NotFound', `${shownName(resource, key.name)} was ${object ? 'replaced' : 'deleted'}`);
   };
   return () => orIfUnreachable(read(), { state: 'underway', text: 'the API server is not responding' });
