@@ -16,7 +16,7 @@ export const convert: CommandFunction<FileOptions> = async (context, args, optio
   const { project, manifests } = await readSources(context, { ...options, filename });
   if (!project || manifests.length > 0)
     throw new UsageError(`${manifests[0]?.place('').file} is a manifest already, not a Compose file`);
-  const conversion = await convertProject(project);
+  const conversion = await convertProject(project, { keptClaims: new Set() });
   const commands = buildGroups(project).flatMap((group) =>
     buildCommand(group, project).split(/[\n\r\u0085\u2028\u2029]/),
   );

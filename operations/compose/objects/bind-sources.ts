@@ -3,8 +3,8 @@
  * nodes are other machines, so they get a copy of the files (copied-files.ts), or a claim if there are none.
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { basename, dirname, posix, relative } from 'node:path';
-import { messageOf } from '../../../lib/errors.ts';
+import { basename, dirname, join, posix, relative } from 'node:path';
+import { hasCode, messageOf } from '../../../lib/errors.ts';
 import { isWindows, isWithin, withSlashes } from '../../../lib/platform.ts';
 import { shownPath } from '../file/local-file.ts';
 import type { Mount } from '../file/mounts.ts';
@@ -18,17 +18,21 @@ import { type HostPathSource, machinePathOf } from './machine-paths.ts';
 export type BindSource =
   | CopiedSource
   | HostPathSource
-  /** `root` is the mount of the directory that the claim replaces. */
-  | { type: 'claim'; name: string; root: Mount; subPath?: string | undefined }
+  /** `root` is the mount of the directory that the claim replaces. `directories` must exist in the claim. */
+  | { type: 'claim'; name: string; root: Mount; subPath?: string | undefined; directories: string[] }
   | { type: 'omitted' };
 
 export type BindSources = ReadonlyMap<Mount, BindSource>;
 
 export interface BindTarget {
   local: boolean;
-  /** The claims that already hold the data of bind mounts, and so must stay in use. */
-  keptClaims: ReadonlySet<string>;
+  /** The claims that take the place of bind mounts because of what the cluster has. Unset until that is known. */
+  keptClaims: ReadonlySet<string> | undefined;
 }
+
+const placeholder = /^\.(gitkeep|keep|gitignore|DS_Store)$/;
+/** Each directory that a claim must have costs its tasks a mount. */
+const maxDirectories = 100;
 
 const timeZoneFiles = ['/etc/localtime', '/etc/timezone'];
 const engineSocket = /(^|[\\/])((docker|podman)\.sock(\.raw)?|docker_engine)$/;
@@ -93,7 +97,7 @@ export function withBoundVolumes(project: Project): Project {
     const { name, directory } = volume;
     if (subPath)
       throw at.error(`subpath is not supported for this volume; mount ${directory}/${subPath} directly`);
-    if (!readOnly && !noCopy && holdsNoFiles(directory))
+    if (!readOnly && !noCopy && isEmpty(directory))
       warn(
         at,
         `${shownPath(directory)} is empty or missing, and unlike in Docker does not get the image's files`,
@@ -127,13 +131,16 @@ async function sourceOf(mount: Mount, service: ComposeService, inputs: Inputs): 
   if (!existsSync(source)) requireCreatable(mount, inputs);
   if (root) return claimSource(mount, root, inputs);
   if (local) return machinePathOf(mount, bindMountsOf(project), project.warn);
+  // Whether this stays a copy depends on the cluster, so its warnings wait for the conversion that knows.
+  if (!inputs.keptClaims && holdsNoFiles(source))
+    return copyOfDirectory(mount, service, { ...project, warn: () => {} });
   return statSync(source).isDirectory()
     ? copyOfDirectory(mount, service, project)
     : copyOfFile(mount, project);
 }
 
 /** Any other source means a path of the node. On Windows, that is true of every path that starts with a slash. */
-function isOfProject({ isAbsolute, source }: Mount, { directory }: Project): boolean {
+export function isOfProject({ isAbsolute, source }: Mount, { directory }: Project): boolean {
   return !isAbsolute || (!isWindows && isWithin(directory, source));
 }
 
@@ -142,18 +149,40 @@ function claimRootOf(mount: Mount, { project, local, keptClaims }: Inputs): Moun
   const candidates = bindMountsOf(project)
     .filter((other) => isOfProject(other, project) && isWithin(other.source, mount.source))
     .sort((left, right) => left.source.length - right.source.length);
-  const kept = candidates.findLast((other) => keptClaims.has(bindClaimName(other, project)));
+  const kept = candidates.findLast((other) => keptClaims?.has(bindClaimName(other, project)));
   if (kept) return candidates.find(({ source }) => source === kept.source);
-  return local ? undefined : candidates.find(({ source }) => holdsNoFiles(source));
+  return local ? undefined : candidates.find(({ source }) => isEmpty(source));
 }
 
+/** Returns whether the path is missing, or has only placeholders such as .gitkeep, at any depth. */
 export function holdsNoFiles(path: string): boolean {
+  return emptyDirectoriesIn(path) !== undefined;
+}
+
+/** Like `holdsNoFiles`, but the directory must have no subdirectory. */
+export function isEmpty(path: string): boolean {
+  return emptyDirectoriesIn(path)?.length === 0;
+}
+
+/** Returns the subdirectories at any depth, or undefined if there is a file besides placeholders. */
+function emptyDirectoriesIn(path: string): string[] | undefined {
   const stats = statSync(path, { throwIfNoEntry: false });
-  if (!stats) return true;
-  return (
-    stats.isDirectory() &&
-    readdirSync(path).every((name) => /^\.(gitkeep|keep|gitignore|DS_Store)$/.test(name))
-  );
+  if (!stats) return [];
+  if (!stats.isDirectory()) return undefined;
+  const found = [path];
+  for (const directory of found)
+    try {
+      for (const entry of readdirSync(directory, { withFileTypes: true })) {
+        if (placeholder.test(entry.name)) continue;
+        if (!entry.isDirectory() || found.length > maxDirectories) return undefined;
+        found.push(join(directory, entry.name));
+      }
+    } catch (error) {
+      // A container of a local cluster may have made a private directory for its data.
+      if (hasCode(error, 'EACCES')) return undefined;
+      throw error;
+    }
+  return found.slice(1);
 }
 
 function claimSource(mount: Mount, root: Mount, { project, local }: Inputs): BindSource {
@@ -167,7 +196,12 @@ function claimSource(mount: Mount, root: Mount, { project, local }: Inputs): Bin
         ? `the data of ${path} is in the volume pvc/${name}, which stays in use; to use the directory instead, stop the project with 'gantry delete -f', copy the data with 'gantry cp pvc/${name}:/ DIRECTORY', and delete the claim`
         : `${path} is empty or missing, so the volume pvc/${name} takes its place${root.storage ? '' : '; it holds 1Gi, unless the mount has x-gantry.size'}`,
     );
-  return { type: 'claim', name, root, subPath };
+  const all = emptyDirectoriesIn(mount.source) ?? [];
+  const directories = all
+    .filter((directory) => !all.some((other) => dirname(other) === directory))
+    .map((directory) => withSlashes(relative(root.source, directory)))
+    .sort();
+  return { type: 'claim', name, root, subPath, directories };
 }
 
 /** Throws unless a directory can take the place of the missing source. Warns if its name is that of a file. */

@@ -21,7 +21,7 @@ import type { ProjectStorage } from './task-volumes.ts';
 export interface ConvertOptions {
   /** Whether the target is a local cluster on this machine, whose nodes share the machine's files and ports. */
   local?: boolean;
-  /** The claims that already hold the data of bind mounts. `withKeptClaims()` finds them. */
+  /** The claims that take the place of bind mounts because of what the cluster has. If unset, call `withKeptClaims()` next. */
   keptClaims?: ReadonlySet<string>;
 }
 
@@ -40,7 +40,7 @@ export interface Conversion {
 /** Needs no cluster. Throws ApiError BadRequest, with the file and line, for the first error. */
 export async function convertProject(
   written: Project,
-  { local = false, keptClaims = new Set() }: ConvertOptions = {},
+  { local = false, keptClaims }: ConvertOptions = {},
 ): Promise<Conversion> {
   const project = withNestedClaims(local ? withBoundVolumes(written) : written, { local, keptClaims });
   const binds = await readBindSources(project, { local, keptClaims });

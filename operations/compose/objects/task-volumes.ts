@@ -74,7 +74,10 @@ export class TaskVolumes {
   #addBind(mount: Mount, bind: BindSource): void {
     const { target, readOnly } = mount;
     if (bind.type === 'hostPath') this.#addHostPath(mount, bind);
-    if (bind.type === 'claim') this.#mount({ target, readOnly, subPath: bind.subPath }, bind.name);
+    if (bind.type === 'claim') {
+      this.#mount({ target, readOnly, subPath: bind.subPath }, bind.name);
+      for (const directory of bind.directories) this.#createDirectory(bind.name, directory);
+    }
     if (bind.type === 'upload')
       this.#add({ target, readOnly, subPath: bind.subPath }, { upload: { name: bind.upload.name } });
     if (bind.type === 'file') {
@@ -89,6 +92,16 @@ export class TaskVolumes {
       this.#add({ target }, fileSource(set, { items }));
       this.#copyLast(bind.files, readOnly);
     }
+  }
+
+  /**
+   * A node creates a missing subPath. It is mounted elsewhere than at its own place, because a container can neither
+   * remove a mount point nor rename a file across one.
+   */
+  #createDirectory(claim: string, subPath: string): void {
+    const target = posix.join('/.gantry-directories', claim, subPath);
+    if (!this.mounts.some((mount) => mount['mountPath'] === target))
+      this.#mount({ target, subPath, readOnly: true }, claim);
   }
 
   #addHostPath({ target, readOnly, propagation }: Mount, { path, pathType, subPath }: HostPathSource): void {
