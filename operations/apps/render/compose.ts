@@ -20,7 +20,7 @@ const shownBuildLines = 15;
 export async function renderCompose(request: RenderRequest, files: readonly string[]): Promise<Manifest[]> {
   const { access, directory, values, preview, decrypted, onWarning } = request;
   decrypted.require((file) => join(directory, file) === join(dirname(files[0] ?? ''), '.env'));
-  const env = { ...values, GANTRY_PREVIEW: preview ?? '' };
+  const env = { GANTRY_COMMIT: request.commit, ...values, GANTRY_PREVIEW: preview ?? '' };
   const project = loadProject({
     files: files.map((file) => readLocalFile(file)),
     env,
