@@ -19,7 +19,7 @@ import {
   time,
   withDefault,
 } from '../shapes.ts';
-import { deployerAccount, maxObjects, maxPreviews } from './application-names.ts';
+import { deployerAccount, maxCommitStatuses, maxObjects, maxPreviews } from './application-names.ts';
 
 const pathsShape = (description: string) =>
   list(
@@ -52,7 +52,7 @@ const sourceShape = describedObject(
     ),
     secretName: optional(
       text(
-        'A Secret with the credentials for the repository: username and password, or ssh-privatekey and known_hosts. Its key ca.crt replaces the trusted certificate authorities.',
+        'A Secret with the credentials for the repository: username and password, or ssh-privatekey and known_hosts. Its key ca.crt replaces the trusted certificate authorities. With the key commit-status-token, the deployer posts the result of each commit to the Git server.',
       ),
     ),
     interval: withDefault(durationText('The time between two checks for a new commit.'), '30s'),
@@ -153,6 +153,19 @@ const previewShape = closedObject({
   message: optional(text('Why the preview does not run the newest commit of its branch.')),
 });
 
+const commitStatusShape = closedObject({
+  ref: text('The name of the branch or tag.'),
+  preview: flag('Whether the status is that of a preview.'),
+  commit: text('The ID of the Git commit.', { pattern: '^[0-9a-f]{40,64}$' }),
+  state: oneOf(
+    ['Pending', 'Succeeded', 'Failed', 'Superseded'],
+    'Superseded: a newer commit, a rollback or the deletion of the branch came before the release ended.',
+  ),
+  description: text('The text that the Git server shows.'),
+  url: optional(text('The URL to which the Git server links.')),
+  posted: flag('Whether the Git server has accepted the status.'),
+});
+
 const statusShape = describedObject(
   'The releases and objects of the application. Set by its deployer, or by gantry apply.',
   {
@@ -181,6 +194,13 @@ const statusShape = describedObject(
       text('The last value of the annotation gantry.dev/request that the deployer acted on.'),
     ),
     previews: optional(list(previewShape, 'The branches that have a preview.', { maxItems: maxPreviews })),
+    commitStatuses: optional(
+      list(
+        commitStatusShape,
+        'The statuses for the Git server: those of the newest commits, and those that are not final or not posted yet.',
+        { maxItems: maxCommitStatuses },
+      ),
+    ),
     notifications: optional(notificationsShape),
     conditions: optional(conditionsShape),
   },
@@ -199,4 +219,5 @@ export type ApplicationStatus = Application['status'];
 export type GitSource = Static<typeof sourceShape>;
 export type Member = Static<typeof memberShape>;
 export type Release = Static<typeof releaseShape>;
+export type CommitStatus = Static<typeof commitStatusShape>;
 export type Preview = Static<typeof previewShape>;
