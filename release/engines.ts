@@ -48,9 +48,10 @@ const currentPrograms: Record<Platform, Engine[]> = {
     ),
     engine('conda-forge', 'kubernetes-helm=4', ['bin', 'bin/helm']),
     engine('conda-forge', 'kustomize', ['bin', 'bin/kustomize']),
+    engine('conda-forge', 'go-sops', ['bin', 'bin/sops']),
     engine('conda-forge', 'cni-plugins', ['cni', ...cniPlugins.map((name) => `lib/cni/${name}`)]),
   ],
-  // This archive has no Node.js, because Debian's cannot be moved to another directory, and no Helm, which Debian lacks.
+  // This archive has no Node.js, because Debian's cannot be moved to another directory, and no Helm or sops, which it lacks.
   arm64: [
     ...['conmon', 'buildah', 'skopeo', 'restic', 'kustomize'].map((name) =>
       engine('trixie', name, ['bin', `usr/bin/${name}`]),

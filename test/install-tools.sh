@@ -39,7 +39,7 @@ install() { # install DIRECTORY PACKAGE...
 
 install "$tools" kubernetes-client=1.34.3 kubernetes-server=1.34.3 runc=1.4.1 minio-server=2025.01.20.14.49.07 \
   traefik=3.7.1 docker-compose=5.5.1 postgresql=16.14 cosign=3.0.4 kubernetes-helm=4.2.0 kustomize=5.8.1 \
-  prometheus=2.34.0
+  prometheus=2.34.0 go-sops=3.13.1
 # These environments are not on the PATH.
 for version in 4.1.6 5.0.11; do install "$tools/openmpi/${version%%.*}" "openmpi=$version"; done
 install "$tools/coredns" coredns=1.8.4

@@ -33,7 +33,7 @@ it.each(both)(
       'git',
       'ssh',
       'kustomize',
-      ...(platform === 'x64' ? ['helm'] : []),
+      ...(platform === 'x64' ? ['helm', 'sops'] : []),
     ];
     const files = [
       ...enginesOf(platform).flatMap((engine) => Object.keys(engine.files)),

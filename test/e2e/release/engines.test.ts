@@ -84,5 +84,6 @@ ssh -G git@example.com | grep '^user '`;
     );
     expect(await run('helm create chart; helm template shop chart')).toContain('kind: Deployment');
     expect(await run('kustomize build overlay')).toContain('kind: ConfigMap');
+    expect(await run('sops --version --disable-version-check')).toMatch(/^sops 3\./);
   });
 });
