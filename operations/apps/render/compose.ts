@@ -13,6 +13,7 @@ import { asManifest } from '../../compose/manifests.ts';
 import { convertProject } from '../../compose/objects/convert.ts';
 import { sendUpload } from '../../run/send-upload.ts';
 import type { RenderRequest } from './rendering.ts';
+import { withDecryptedEnvFiles } from './sops-files.ts';
 
 const shownBuildLines = 15;
 
@@ -21,12 +22,14 @@ export async function renderCompose(request: RenderRequest, files: readonly stri
   const { access, directory, values, preview, decrypted, onWarning } = request;
   decrypted.require((file) => join(directory, file) === join(dirname(files[0] ?? ''), '.env'));
   const env = { GANTRY_COMMIT: request.commit, ...values, GANTRY_PREVIEW: preview ?? '' };
-  const project = loadProject({
-    files: files.map((file) => readLocalFile(file)),
-    env,
-    name: access.name,
-    onWarning,
-  });
+  const project = await withDecryptedEnvFiles(request, () =>
+    loadProject({
+      files: files.map((file) => readLocalFile(file)),
+      env,
+      name: access.name,
+      onWarning,
+    }),
+  );
   const conversion = await withKeptClaims(await convertProject(project), access);
   await fitToNamespace(conversion.objects, project, access);
   const images = await decrypted.hiddenDuring(() => buildImages(request, project), buildSecretFiles(project));

@@ -1,13 +1,20 @@
-/** Decrypts the files of a checkout that are encrypted with age: `db.env.age` becomes `db.env`. */
+/**
+ * Keeps the decrypted files of a checkout. Decrypts those of age, so that `db.env.age` becomes `db.env`. sops-files.ts
+ * adds those of SOPS.
+ */
+import { existsSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { armor, Decrypter } from 'age-encryption';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { Redactor, withoutSourceLines } from './redactor.ts';
 
 const previewSuffix = '.preview.age';
-/** Shorter values are ordinary words, such as `postgres`, more often than secrets. */
-const minSecretLength = 9;
+
+export function keyAdvice(isPreview: boolean): string {
+  return `encrypt it to the key that 'gantry app key${isPreview ? ' --previews' : ''}' prints`;
+}
 
 export interface DecryptRequest {
   directory: string;
@@ -21,6 +28,13 @@ export interface DecryptRequest {
 export class DecryptedFiles {
   readonly #directory: string;
   readonly #contents = new Map<string, Uint8Array>();
+  /** The ciphertext of the files that were decrypted in place. */
+  readonly #originals = new Map<string, Uint8Array>();
+  /** Unset until a file was decrypted. */
+  #redactor: Redactor | undefined;
+  #isBuilding = false;
+  /** The message of a failed build, which quotes the build's output. */
+  #buildLines = new Set<string>();
   /** Why a file could not be decrypted, by the path that it would have. It may be meant for another namespace. */
   readonly failures = new Map<string, string>();
 
@@ -38,13 +52,11 @@ export class DecryptedFiles {
         .filter((file) => isPreview && file.endsWith(previewSuffix))
         .map((file) => [file.slice(0, -previewSuffix.length), file] as const),
     ]);
-    const command = isPreview ? 'gantry app key --previews' : 'gantry app key';
     for (const [path, file] of sources) {
       try {
-        result.#contents.set(path, await decrypt(await readFile(join(directory, file)), identities));
+        result.#add(path, await decrypt(await readFile(join(directory, file)), identities));
       } catch (error) {
-        const advice = `encrypt it to the key that '${command}' prints`;
-        result.failures.set(path, `cannot decrypt ${file}: ${messageOf(error)}; ${advice}`);
+        result.failures.set(path, `cannot decrypt ${file}: ${messageOf(error)}; ${keyAdvice(isPreview)}`);
       }
     }
     await result.#restore();
@@ -56,42 +68,76 @@ export class DecryptedFiles {
     for (const [path, message] of this.failures) if (isRead(path)) throw new ApiError('BadRequest', message);
   }
 
+  /** Puts the plain content in the place of an encrypted file, until `revert` or `remove`. */
+  async replace(path: string, content: Uint8Array): Promise<void> {
+    const file = join(this.#directory, path);
+    if (!this.#contents.has(path)) this.#originals.set(path, await readFile(file));
+    this.#add(path, content);
+    await overwrite(file, content);
+  }
+
+  async revert(path: string): Promise<void> {
+    const original = this.#originals.get(path);
+    if (!original) return;
+    await overwrite(join(this.#directory, path), original);
+    this.#originals.delete(path);
+    this.#contents.delete(path);
+  }
+
   /** Removes the files while `work` runs, so that `COPY . .` puts no secret into an image. `except` has absolute paths. */
   async hiddenDuring<T>(work: () => Promise<T>, except: readonly string[]): Promise<T> {
     await this.remove(except);
-    return work().finally(() => this.#restore());
+    this.#isBuilding = true;
+    try {
+      return await work();
+    } catch (error) {
+      this.#buildLines = new Set(messageOf(error).split('\n'));
+      throw error;
+    } finally {
+      this.#isBuilding = false;
+      await this.#restore();
+    }
   }
 
   async remove(except: readonly string[] = []): Promise<void> {
     for (const path of this.#contents.keys()) {
       const file = join(this.#directory, path);
-      if (!except.includes(file)) await rm(file, { force: true });
+      const original = this.#originals.get(path);
+      if (!except.includes(file)) await (original ? overwrite(file, original) : rm(file, { force: true }));
     }
   }
 
-  /** Removes secrets from a message, because viewers can read the status and the log. */
+  /** Once a file was decrypted, leaves only positions, fields and prose in a message. Viewers can read it. */
   redact(text: string): string {
-    const values = [...this.#contents.values()]
-      .flatMap((content) => Buffer.from(content).toString().split('\n'))
+    const redactor = this.#redactor;
+    if (!redactor) return text;
+    return withoutSourceLines(text)
+      .split('\n')
       .map((line) =>
-        line
-          .replace(/^[\s\w.-]*[=:]\s*(?=\S)/, '')
-          .trim()
-          .replace(/^(["'])(.*)\1$/, '$2'),
+        this.#isBuilding || this.#buildLines.has(line)
+          ? redactor.programOutput(line)
+          : redactor.message(line),
       )
-      .filter((value) => value.length >= minSecretLength && !/^[\w.-]+:$/.test(value))
-      .sort((left, right) => right.length - left.length);
-    const quotesFile = [...this.#contents.keys()].some((path) => text.includes(`${path}:`));
-    const rest = quotesFile ? text.replace(/\n *\d* \| .*/g, '') : text;
-    return values.reduce((shown, value) => shown.replaceAll(value, '[redacted]'), rest);
+      .join('\n');
+  }
+
+  #add(path: string, content: Uint8Array): void {
+    this.#contents.set(path, content);
+    this.#redactor ??= new Redactor(
+      (file) => this.#contents.has(file) || existsSync(join(this.#directory, file)),
+    );
+    this.#redactor.addFile(Buffer.from(content).toString());
   }
 
   async #restore(): Promise<void> {
-    // Remove each file first, because the commit may have a symbolic link of that name.
-    await this.remove();
-    for (const [path, content] of this.#contents)
-      await writeFile(join(this.#directory, path), content, { flag: 'wx' });
+    for (const [path, content] of this.#contents) await overwrite(join(this.#directory, path), content);
   }
+}
+
+/** Removes the file first, because the commit may have a symbolic link of that name. */
+async function overwrite(file: string, content: Uint8Array): Promise<void> {
+  await rm(file, { force: true });
+  await writeFile(file, content, { flag: 'wx' });
 }
 
 async function decrypt(bytes: Buffer, identities: readonly string[]): Promise<Uint8Array> {

@@ -1,6 +1,6 @@
 /** Recognizes what the paths of an application hold, and renders it. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { basename, dirname, join, normalize } from 'node:path';
+import { basename, dirname, join, normalize, relative } from 'node:path';
 import { catalogNamespace } from '../../../api/kinds/applications/application-names.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { isWithin } from '../../../lib/platform.ts';
@@ -9,10 +9,10 @@ import { manifestFiles } from '../../apply/manifest-directory.ts';
 import { defaultComposeFiles, looksLikeCompose } from '../../compose/detect.ts';
 import { renderCompose } from './compose.ts';
 import { renderChart } from './helm.ts';
+import { kustomizationFiles, renderKustomization } from './kustomize.ts';
+import { skipWarning } from './other-files.ts';
 import type { RenderRequest } from './rendering.ts';
-import { runTool } from './run-tool.ts';
-
-const kustomizationFiles = ['kustomization.yaml', 'kustomization.yml', 'Kustomization'];
+import { decryptSopsFiles, requireNoCiphertext } from './sops-files.ts';
 
 /** Throws ApiError if the rendering fails or is empty, because releasing nothing would prune the whole application. */
 export async function render(given: RenderRequest): Promise<Manifest[]> {
@@ -20,7 +20,9 @@ export async function render(given: RenderRequest): Promise<Manifest[]> {
   for (const path of paths)
     if (!existsSync(join(given.directory, path)))
       throw new ApiError('BadRequest', `the commit has no ${path}`);
+  await decryptSopsFiles(given, paths);
   const manifests = await renderPaths({ ...given, paths });
+  await requireNoCiphertext(given, manifests);
   if (manifests.length > 0) return manifests;
   throw new ApiError(
     'BadRequest',
@@ -37,7 +39,10 @@ async function renderPaths(request: RenderRequest): Promise<Manifest[]> {
   }
   const [first = '', ...others] = paths;
   const chart = folderWith(request, first, ['Chart.yaml']);
-  if (chart !== undefined) return renderChart({ ...request, paths: [chart, ...others] });
+  if (chart !== undefined) {
+    await decryptSopsFiles(request, [join(chart, 'values.yaml')]);
+    return renderChart({ ...request, paths: [chart, ...others] });
+  }
   const composeFiles = paths.flatMap((path) => composeFilesAt(join(directory, path)));
   if (composeFiles.length === 0 && Object.keys(values).length > 0)
     throw new ApiError(
@@ -70,16 +75,22 @@ function composeFilesAt(path: string): string[] {
 async function readManifests(request: RenderRequest, path: string): Promise<Manifest[]> {
   const { directory, decrypted, onWarning } = request;
   const kustomization = folderWith(request, path, kustomizationFiles);
-  if (kustomization !== undefined) {
-    const { stdout, stderr } = await runTool(request, ['kustomize', 'build', `./${kustomization}`]);
-    for (const line of stderr.split('\n'))
-      if (line.trim() !== '') onWarning(`kustomize: ${line.replace(/^# /, '')}`);
-    return parseManifests(Buffer.from(stdout), 'the output of kustomize');
-  }
+  if (kustomization !== undefined) return renderKustomization(request, kustomization);
   const root = join(directory, path);
   decrypted.require((file) => isWithin(root, join(directory, file)) && /\.(ya?ml|json)$/.test(file));
-  const files = statSync(root).isDirectory() ? await manifestFiles(root, true) : [root];
-  return files
-    .filter((file) => !/\/\./.test(file.slice(root.length)))
-    .flatMap((file) => parseManifests(readFileSync(file), file.slice(directory.length + 1)));
+  if (!statSync(root).isDirectory()) return parseManifests(readFileSync(root), path);
+  const manifests: Manifest[] = [];
+  for (const file of await manifestFiles(root, true)) {
+    if (/\/\./.test(file.slice(root.length))) continue;
+    const name = relative(directory, file);
+    // SOPS leaves the names of fields readable, so a file that is skipped needs no key.
+    const warning = skipWarning(readFileSync(file), name);
+    if (warning !== undefined) {
+      onWarning(warning);
+      continue;
+    }
+    await decryptSopsFiles(request, [name]);
+    manifests.push(...parseManifests(readFileSync(file), name));
+  }
+  return manifests;
 }

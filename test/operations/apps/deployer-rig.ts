@@ -94,6 +94,7 @@ export async function deployerRig() {
     server,
     git,
     log,
+    env,
     signal,
     read,
     newDeployer,
