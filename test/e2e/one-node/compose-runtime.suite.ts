@@ -2,8 +2,10 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
+import { manifestText } from '../../../operations/compose/manifests.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { needs, root } from '../../kit/prerequisites.ts';
+import { converted } from '../../operations/compose/conversion.ts';
 import { directoryWith } from '../../operations/compose/projects.ts';
 import { commandInProcess } from '../command-in-process.ts';
 import type { LocalCluster } from '../local-cluster.ts';
@@ -80,6 +82,29 @@ export function composeRuntimeSuite(cluster: LocalCluster): void {
         async () => (await fetch('db', 'tunnel')) === 'tunnel-0-0',
       );
       expect(await fetch('worker', 'db')).toBe('failed');
+    });
+
+    // Public cases 74 and 78
+    it("waits for a job that its TTL deletes, and gives a claim the placeholders' directories", async () => {
+      const { conversion } = await converted(
+        {
+          'compose.yaml': `name: photos
+services: {photos: {image: busybox, pull_policy: never, stop_grace_period: 0s, command: sleep 9999, user: "1000", read_only: true, volumes: ["./photos:/s"]}}`,
+          'photos/public/uploads/.gitkeep': '',
+        },
+        { keptClaims: new Set(['photos']) },
+      );
+      const run = (command: string): string => `apiVersion: batch/v1
+kind: Job
+metadata: {name: expires-${command}}
+spec: {backoffLimit: 0, ttlSecondsAfterFinished: 0, template: {spec: {restartPolicy: Never,
+  containers: [{name: main, image: busybox, imagePullPolicy: Never, command: ["${command}"]}]}}}`;
+      const all = [manifestText(conversion), run('true'), run('false')].join('\n---\n');
+      const { stdout, stderr } = await apply(directoryWith({ 'all.yaml': all }));
+      expect(stdout).toMatch(/expires-true: (completed|1 of 1 pods completed)/);
+      expect(stderr).toContain('expires-false: failed');
+      const script = 'touch /s/photo && mv /s/photo /s/public/uploads && ls /s/public/uploads';
+      expect(await output('photos', script)).toBe('photo');
     });
 
     it('opens a device with the given permissions, and sets a sysctl', async () => {
