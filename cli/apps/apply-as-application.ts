@@ -1,6 +1,12 @@
 /** Makes `gantry apply` record a release of an application, prune it, and roll its services back together. */
 import { applicationAnnotation } from '../../api/kinds/applications/application-names.ts';
 import { currentRelease, memberOf, uniqueMembers } from '../../api/kinds/applications/application-state.ts';
+import {
+  hookStagesOf,
+  isArgoHook,
+  runsInRelease,
+  waveOf,
+} from '../../api/kinds/applications/sync-annotations.ts';
 import { type Application, Job } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -11,8 +17,10 @@ import type { Manifest } from '../../operations/apply/manifest.ts';
 import { desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { type AppAccess, readApplication } from '../../operations/apps/app-access.ts';
 import { type AppliedRelease, findUnmanaged, recordApply } from '../../operations/apps/applied-release.ts';
-import { inCreationOrder } from '../../operations/apps/apply-release.ts';
+import { inCreationOrder, validateRelease } from '../../operations/apps/apply-release.ts';
 import { requireUnclaimed } from '../../operations/apps/membership.ts';
+import { unhonouredAnnotations } from '../../operations/apps/plan/foreign-annotations.ts';
+import { handOver, planHandOver } from '../../operations/apps/plan/hand-over.ts';
 import { prune } from '../../operations/apps/prune.ts';
 import { setOutcome } from '../../operations/apps/release-records.ts';
 import { restoreRelease } from '../../operations/apps/roll-back.ts';
@@ -40,7 +48,7 @@ export interface ApplicationApply {
       atomic?: boolean;
     };
   /** Applies the manifests, and returns the exit code. */
-  apply(): Promise<number>;
+  apply(manifests: Manifest[]): Promise<number>;
 }
 
 /** Returns the exit code. With --wait, pruning follows the rollout, so that old tasks keep their settings until then. */
@@ -48,7 +56,9 @@ export async function applyAsApplication(
   context: CommandContext,
   request: ApplicationApply,
 ): Promise<number> {
-  const { name, manifests, project, options, apply } = request;
+  const { name, manifests, project, options } = request;
+  const applicable = applicableManifests(context, manifests);
+  const apply = (): Promise<number> => request.apply(applicable);
   const dryRun = parseDryRun(options.dryRun);
   if (dryRun !== 'none' && !options.prune) return apply();
   const access = await appAccess(context, name, options.output ? 'err' : 'out');
@@ -73,6 +83,10 @@ export async function applyAsApplication(
     });
     return code;
   }
+  // Without --prune, nothing may be taken from the objects that the files no longer have. A Compose project keeps the
+  // services of its other profiles, and refuses a second writer itself.
+  const handsOver = options.prune && !project;
+  if (handsOver && (await planHandOver(access, wanted)).length > 0) await validateRelease(access, wanted);
   let recorded: AppliedRelease;
   try {
     const existing = await findUnmanaged(access);
@@ -93,6 +107,7 @@ export async function applyAsApplication(
     return apply();
   }
   const { application, release } = recorded;
+  if (handsOver) await handOver(access, wanted, { timeoutMs: parseTimeout(options.timeout) });
   const code = await apply();
   if (context.signal.aborted) return code;
   if (code === 0) {
@@ -105,6 +120,25 @@ export async function applyAsApplication(
       await rollBackTogether(context, access, { objects, timeout: options.timeout });
   }
   return code;
+}
+
+/** Leaves out the hooks that are meant for a failure or a deletion, and warns of what only a deployer honours. */
+function applicableManifests({ io }: CommandContext, manifests: readonly Manifest[]): Manifest[] {
+  return manifests.filter((manifest) => {
+    const { object } = manifest;
+    const { file, line } = manifest.place('metadata');
+    const warn = (text: string): void => printServerWarning(io, `${file}:${line}: ${text}`);
+    for (const { message } of unhonouredAnnotations(manifest)) printServerWarning(io, message);
+    const isForOtherOccasion =
+      !runsInRelease(object) && (isArgoHook(object) || hookStagesOf(object).length > 0);
+    if (isForOtherOccasion)
+      warn(
+        `${object.kind} is not applied, because it is a hook for ${hookStagesOf(object).join(', ') || 'Skip'}`,
+      );
+    else if (isArgoHook(object) || waveOf(object) !== 0)
+      warn("gantry apply ignores the order of Argo CD's hooks and waves; use 'gantry app create --git'");
+    return !isForOtherOccasion;
+  });
 }
 
 /** As in Docker Compose, a service that the file has in another profile is no orphan. */

@@ -42,7 +42,7 @@ export function applyFiles(
   options: ApplyOptions & GlobalOptions & { sources?: ConvertedSources },
 ): Promise<number> {
   return writeManifests(context, options, async (manifests, application) => {
-    const apply = (): Promise<number> => applyManifests(context, manifests, options);
+    const apply = (given = manifests): Promise<number> => applyManifests(context, given, options);
     if (!application && options.prune)
       throw new UsageError(
         '--prune deletes what an application no longer has; name the application with --project-name',

@@ -7,7 +7,7 @@
 
 import type { Member } from '../../api/kinds/applications/application-shapes.ts';
 import { belongsTo } from '../../api/kinds/applications/application-state.ts';
-import { isHelmHook, keepingMark } from '../../api/kinds/applications/sync-annotations.ts';
+import { isArgoHook, isHelmHook, keepingMark } from '../../api/kinds/applications/sync-annotations.ts';
 import { names, traitsOf } from '../../api/kinds/names.ts';
 import { PersistentVolumeClaim, type Resource } from '../../api/kinds/resources.ts';
 import { resourcesWith } from '../../api/kinds/resources-by-trait.ts';
@@ -75,7 +75,7 @@ export async function removeObjects(
 }
 
 export function isHook(object: KubeObject): boolean {
-  return isHelmHook(object);
+  return isArgoHook(object) || isHelmHook(object);
 }
 
 async function whyKept(

@@ -7,7 +7,10 @@ import { isHook } from '../../controllers/applications/remove-objects.ts';
 import type { AppliedObject } from '../apply/decide-rollback.ts';
 import { JobOrder } from '../apply/job-order.ts';
 import type { DesiredObject } from '../apply/manifest-objects.ts';
+import { errorAt } from '../apply/source-text.ts';
 import type { AppAccess } from './app-access.ts';
+import { withHookNames } from './hooks.ts';
+import { unhonouredAnnotations } from './plan/foreign-annotations.ts';
 import { planHandOver } from './plan/hand-over.ts';
 import { planObjects, writeSteps } from './plan/rollback-plan.ts';
 import { ReleaseDryRun } from './plan/write-objects.ts';
@@ -15,9 +18,14 @@ import { ReleaseDryRun } from './plan/write-objects.ts';
 export { isRestorable, isRun, isTemporary } from './plan/object-roles.ts';
 export { applyInOrder, settingsFor } from './plan/write-objects.ts';
 
-/** Sorts the objects so that each comes after those that it may need. A folder's files are in no such order. */
+/**
+ * Sorts the objects so that each comes after those that it may need. A folder's files are in no such order. Hooks with a
+ * `generateName` get their names here.
+ */
 export function inCreationOrder(wanted: readonly DesiredObject[]): readonly DesiredObject[] {
-  return new JobOrder(wanted.toSorted((left, right) => creationRank(left) - creationRank(right))).objects;
+  return new JobOrder(
+    withHookNames(wanted).toSorted((left, right) => creationRank(left) - creationRank(right)),
+  ).objects;
 }
 
 function creationRank({ resource }: DesiredObject): number {
@@ -31,10 +39,25 @@ function creationRank({ resource }: DesiredObject): number {
 }
 
 /** Throws the first error that releasing the objects would cause, as far as a dry run can know it. */
-export async function validateRelease(access: AppAccess, wanted: readonly DesiredObject[]): Promise<void> {
-  const dryRun = new ReleaseDryRun(access);
+export async function validateRelease(
+  access: AppAccess,
+  wanted: readonly DesiredObject[],
+  { isChart = false } = {},
+): Promise<void> {
+  // Helm releases a chart, and ignores the annotations of other tools.
+  const [unhonoured] = isChart ? [] : wanted.flatMap(({ manifest }) => unhonouredAnnotations(manifest));
+  if (unhonoured) throw unhonoured;
+  const dryRun = new ReleaseDryRun(access, {
+    objects: wanted.map(({ object }) => object),
+    isRollback: false,
+  });
   for (const one of wanted) {
-    const { resource, object } = one;
+    const { manifest, resource, object } = one;
+    if (!object.metadata.name)
+      throw errorAt(
+        manifest.place('metadata.generateName'),
+        'only a hook may have a generateName; set metadata.name',
+      );
     if (isHook(object)) {
       if (hookStagesOf(object).length === 0) continue;
       // A hook replaces its earlier run, so the fields that cannot change do not matter.

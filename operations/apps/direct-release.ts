@@ -9,6 +9,7 @@ import { warningsOf } from '../../api/kinds/data-guards/table.ts';
 import { Application, Namespace } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { createIfMissing } from '../../client/create-if-missing.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Manifest } from '../apply/manifest.ts';
 import { type DesiredObject, desiredObjects } from '../apply/manifest-objects.ts';
@@ -16,9 +17,11 @@ import { errorAt } from '../apply/source-text.ts';
 import { lacksNamespace } from '../compose/live-objects.ts';
 import { shownName } from '../objects/resource-names.ts';
 import { type AppAccess, readApplication } from './app-access.ts';
-import { applyInOrder, inCreationOrder, validateRelease } from './apply-release.ts';
-import { followRelease } from './follow-release.ts';
+import { inCreationOrder, validateRelease } from './apply-release.ts';
+import { deleteFinishedHooks, runStage } from './hooks.ts';
 import { markManifests } from './membership.ts';
+import { followsFailure } from './plan/stuck-pods.ts';
+import { syncRelease } from './plan/sync-waves.ts';
 import { prune } from './prune.ts';
 import { beginRelease, type Origin, setOutcome } from './release-records.ts';
 import type { Wait } from './requests.ts';
@@ -62,15 +65,28 @@ export async function releaseDirectly(
   await createIfMissing(client, Application, { metadata: { namespace, name } });
   const objects = wanted.map(({ object }) => object);
   const { application, release } = await beginRelease(access, { objects, origin });
+  const isRollback = origin.restores !== undefined;
+  const request = {
+    release: release.number,
+    timeoutMs: wait?.timeoutMs ?? durationMs(application.spec.timeout)!,
+  };
   try {
-    const applied = await applyInOrder(access, wanted, wait?.timeoutMs ?? 0);
-    for (const { before: now, object } of origin.restores === undefined ? [] : applied)
+    const applied = await syncRelease(access, wanted, {
+      ...request,
+      isRollback,
+      skipsLastWait: !wait,
+      replacesStuckPods: isRollback || followsFailure(application.status, release),
+    });
+    for (const { before: now, object } of isRollback ? applied : [])
       for (const text of warningsOf({ now, wanted: object }, { list: () => undefined })) onProgress(text);
-    if (wait) await followRelease(access, applied, wait);
     await prune(access, application, { wanted: objects });
+    await deleteFinishedHooks(access, wanted);
   } catch (error) {
     if (access.signal.aborted) throw error;
     await setOutcome(access, release, { phase: 'Failed', message: messageOf(error) });
+    await runStage(access, isRollback ? [] : wanted, { ...request, stage: 'SyncFail' })
+      .finally(() => deleteFinishedHooks(access, wanted, 'Failed'))
+      .catch((failure: unknown) => onProgress(`a SyncFail hook failed too: ${messageOf(failure)}`));
     throw new ApiError(
       'Conflict',
       `${releaseName(release)} failed: ${messageOf(error)}\nIts objects stay in place; see 'gantry why application/${name} -n ${namespace}'.`,

@@ -1,8 +1,8 @@
 /** Deletes the objects that an application no longer has, and updates the list in its status. */
 
+import { hookAnnotation } from '../../api/kinds/applications/application-names.ts';
 import type { Member } from '../../api/kinds/applications/application-shapes.ts';
 import { memberKey, memberOf } from '../../api/kinds/applications/application-state.ts';
-import { isHelmHook } from '../../api/kinds/applications/sync-annotations.ts';
 import { apiGroupOf } from '../../api/kinds/names.ts';
 import type { Application } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -21,6 +21,7 @@ export interface PruneRequest extends Pick<RemovalContext, 'dryRun' | 'isSpared'
   wanted: readonly AnyObject[];
   /** The objects to consider. Defaults to all of the application. */
   candidates?: readonly Member[];
+  includesHelmHooks?: boolean;
 }
 
 /**
@@ -41,7 +42,9 @@ export async function prune(
       dryRun,
       occasion: 'Prune',
       findUser: userFinder(context),
-      isSpared: (live) => isHelmHook(live) || request.isSpared?.(live) === true,
+      isSpared: (live) =>
+        (!request.includesHelmHooks && live.metadata.annotations?.[hookAnnotation] !== undefined) ||
+        request.isSpared?.(live) === true,
     },
     application,
     candidates.filter((member) => !staying.has(memberKey(member))),

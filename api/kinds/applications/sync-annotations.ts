@@ -13,7 +13,7 @@ export const argoAnnotations = {
 
 export const fluxPrefix = 'kustomize.toolkit.fluxcd.io/';
 
-export const releaseStages = ['PreSync', 'Sync', 'PostSync'] as const;
+const releaseStages = ['PreSync', 'Sync', 'PostSync'] as const;
 export const hookStages = [...releaseStages, 'SyncFail', 'PreDelete', 'PostDelete'] as const;
 export type HookStage = (typeof hookStages)[number];
 
@@ -44,8 +44,7 @@ export function isArgoHook(object: Annotated): boolean {
 
 /** Returns the stages in which a hook runs. There are none for `Skip`, or for Helm's tests. */
 export function hookStagesOf(object: Annotated): HookStage[] {
-  if (isHelmHook(object))
-    return entriesOf(object, hookAnnotation).flatMap((event) => helmStages.get(event) ?? []);
+  if (isHelmHook(object)) return helmStagesOf(object);
   const entries = entriesOf(object, argoAnnotations.hook);
   return hookStages.filter((stage) => entries.includes(stage));
 }
@@ -61,14 +60,20 @@ export function hasDeletePolicy(object: Annotated, policy: (typeof hookDeletePol
   );
 }
 
-export function waveOf(object: Annotated): number {
-  const { annotations = {} } = object.metadata;
-  const weight = isHelmHook(object) ? annotations['helm.sh/hook-weight'] : undefined;
-  return Number(weight ?? annotations[argoAnnotations.wave]) || 0;
+export function waveOf({ metadata }: Annotated): number {
+  return Number(metadata.annotations?.[argoAnnotations.wave]) || 0;
+}
+
+export function helmStagesOf(object: Annotated): HookStage[] {
+  return entriesOf(object, hookAnnotation).flatMap((event) => helmStages.get(event) ?? []);
+}
+
+export function helmWeightOf({ metadata }: Annotated): number {
+  return Number(metadata.annotations?.['helm.sh/hook-weight']) || 0;
 }
 
 /** Returns the value of one of Flux's settings, which can be a label or an annotation, in lower case. */
-export function fluxSettings({ metadata }: Annotated, name: string): string[] {
+function fluxSettings({ metadata }: Annotated, name: string): string[] {
   return [metadata.annotations, metadata.labels].flatMap((entries) => {
     const value = entries?.[`${fluxPrefix}${name}`];
     return value === undefined ? [] : String(value).toLowerCase();

@@ -5,19 +5,28 @@
  * deployer may be killed at any point.
  */
 import type { Release } from '../../../api/kinds/applications/application-shapes.ts';
-import { currentRelease, isActive, releaseName } from '../../../api/kinds/applications/application-state.ts';
+import {
+  currentRelease,
+  isActive,
+  memberOf,
+  releaseName,
+  uniqueMembers,
+} from '../../../api/kinds/applications/application-state.ts';
+import { hasDeletePolicy, hookStagesOf } from '../../../api/kinds/applications/sync-annotations.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
-import { isHook } from '../../../controllers/applications/remove-objects.ts';
+import { ApiError, hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
 import { durationMs } from '../../../lib/duration.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { UsageError } from '../../../lib/usage-error.ts';
-import { type AppAccess, changeStatus } from '../app-access.ts';
-import { applyInOrder, isRun } from '../apply-release.ts';
+import type { DesiredObject } from '../../apply/manifest-objects.ts';
+import { type AppAccess, changeStatus, readApplication } from '../app-access.ts';
 import { followRelease } from '../follow-release.ts';
-import { deleteFinishedHooks, runHooks } from '../hooks.ts';
-import { handOver } from '../plan/hand-over.ts';
+import { markFinishedHooks, runStage } from '../hooks.ts';
+import { finishPruning } from '../plan/finish-pruning.ts';
+import { isRun, isTemporary } from '../plan/object-roles.ts';
 import { carryOutRollback, planRollback } from '../plan/rollback-plan.ts';
+import { followsFailure } from '../plan/stuck-pods.ts';
+import { syncRelease } from '../plan/sync-waves.ts';
 import { prune } from '../prune.ts';
 import { desiredOfRelease, setOutcome } from '../release-records.ts';
 
@@ -39,9 +48,12 @@ export async function continueRelease(
     const message = isRollingBack
       ? `${release.message}\nThe rollback failed too: ${messageOf(error)}`
       : messageOf(error);
-    const phase = !isRollingBack && currentRelease(application.status) ? 'RollingBack' : 'Failed';
-    await setOutcome(access, release, { phase, message });
+    const hasMoreToDo =
+      !isRollingBack &&
+      (currentRelease(application.status) || (await failureHooks(access, application, release)).length > 0);
+    await setOutcome(access, release, { phase: hasMoreToDo ? 'RollingBack' : 'Failed', message });
   }
+  await finishPruning(access, await readApplication(access));
 }
 
 /** A wait for workloads times out only after the release's time is up, so an earlier Timeout is that of a request. */
@@ -68,61 +80,92 @@ async function runRelease(
 ): Promise<void> {
   const wanted = await desiredOfRelease(access, application, release.number);
   const objects = wanted.map(({ object }) => object);
-  const hooks = release.restores === undefined ? wanted.filter(({ object }) => isHook(object)) : [];
-  const failFastSince = currentRelease(application.status) && release.time;
+  const follow = { timeoutMs, failFastSince: currentRelease(application.status) && release.time };
   access.onProgress(`starting ${releaseName(release)}`);
-  await runHooks(access, hooks, { stage: 'pre', release: release.number, timeoutMs });
-  if (release.restores === undefined) await handOver(access, wanted, { timeoutMs });
-  const applied =
-    release.restores === undefined
-      ? await applyInOrder(
-          access,
-          wanted.filter((one) => !hooks.includes(one)),
-          timeoutMs,
-        )
-      : await carryOutRollback(access, await planRollback(access, wanted), timeoutMs);
-  await followRelease(access, applied, {
-    timeoutMs,
-    failFastSince,
-    objects,
-    replacesStuckPods: release.restores !== undefined,
-  });
-  await runHooks(access, hooks, { stage: 'post', release: release.number, timeoutMs });
+  if (release.restores === undefined) {
+    const replacesStuckPods = followsFailure(application.status, release);
+    await syncRelease(access, wanted, { ...follow, release: release.number, replacesStuckPods });
+  } else {
+    const applied = await carryOutRollback(access, await planRollback(access, wanted), timeoutMs);
+    await followRelease(access, applied, { ...follow, objects, replacesStuckPods: true });
+  }
   await pruneAfter(access, application, { wanted: objects });
+  await markFinishedHooks(access, wanted, 'Succeeded');
   await setOutcome(access, release, { phase: 'Succeeded', objects });
-  await deleteFinishedHooks(access, hooks);
 }
 
+/** Runs the SyncFail hooks of a failed release, and restores the release before it, if there is one. */
 async function restoreCurrent(
   access: AppAccess,
   application: Application,
   { release, timeoutMs }: Run,
 ): Promise<void> {
-  const current = currentRelease(application.status)!;
+  await runFailureHooks(access, application, { release, timeoutMs });
+  const current = currentRelease(application.status);
+  if (!current) {
+    await setOutcome(access, release, { phase: 'Failed' });
+    return;
+  }
   const wanted = await desiredOfRelease(access, application, current.number);
+  const objects = wanted.map(({ object }) => object);
   access.onProgress(`${releaseName(release)} failed; restoring ${releaseName(current)}`);
-  const applied = await carryOutRollback(access, await planRollback(access, wanted), timeoutMs);
-  await followRelease(access, applied, {
-    timeoutMs,
-    objects: wanted.map(({ object }) => object),
-    replacesStuckPods: true,
+  const steps = await planRollback(access, wanted);
+  // The failed release may have pruned some of these objects already, and an object is listed before it is created.
+  await changeStatus(access, (status) => {
+    const restored = steps.flatMap(({ action, wanted: { object } }) =>
+      action === 'keep' ? [] : { ...memberOf(object), run: isTemporary(object) },
+    );
+    status.objects = uniqueMembers([...(status.objects ?? []), ...restored]);
   });
+  const applied = await carryOutRollback(access, steps, timeoutMs);
+  await followRelease(access, applied, { timeoutMs, objects, replacesStuckPods: true });
   // A failed migration stays until the next release, so that its logs can be read.
-  await pruneAfter(access, application, {
-    wanted: wanted.map(({ object }) => object),
-    isSpared: (object) => isRun({ object }),
-  });
+  await pruneAfter(access, application, { wanted: objects, isSpared: (object) => isRun({ object }) });
   await setOutcome(access, release, { phase: 'RolledBack' });
+}
+
+/** Returns the hooks of Argo CD that a failure of the release concerns. Its record may be the cause of the failure. */
+async function failureHooks(
+  access: AppAccess,
+  application: Application,
+  release: Release,
+): Promise<DesiredObject[]> {
+  if (release.restores !== undefined) return [];
+  const wanted = await desiredOfRelease(access, application, release.number).catch(
+    undefinedIf('NotFound', 'BadRequest'),
+  );
+  return (wanted ?? []).filter(
+    ({ object }) => hookStagesOf(object).includes('SyncFail') || hasDeletePolicy(object, 'HookFailed'),
+  );
+}
+
+/** The rollback goes ahead whatever becomes of these hooks. */
+async function runFailureHooks(
+  access: AppAccess,
+  application: Application,
+  { release, timeoutMs }: Run,
+): Promise<void> {
+  const hooks = await failureHooks(access, application, release);
+  await runStage(access, hooks, { stage: 'SyncFail', release: release.number, timeoutMs }).catch(
+    (error: unknown) => {
+      if (access.signal.aborted || !(error instanceof ApiError)) throw error;
+      return addWarning(access, `a SyncFail hook failed too: ${error.message.slice(0, 500)}`);
+    },
+  );
+  await markFinishedHooks(access, hooks, 'Failed');
+}
+
+async function addWarning(access: AppAccess, text: string): Promise<void> {
+  await changeStatus(access, ({ releases }) => {
+    const release = releases?.find(isActive);
+    if (release) release.warnings = [...new Set([...(release.warnings ?? []), text])];
+  });
 }
 
 /** A release that runs is not rolled back because an old object cannot be deleted. The next release tries again. */
 async function pruneAfter(...[access, application, request]: Parameters<typeof prune>): Promise<void> {
   await prune(access, application, request).catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || isPassing(error)) throw error;
-    await changeStatus(access, ({ releases }) => {
-      const release = releases?.find(isActive);
-      if (release)
-        release.warnings = [...new Set([...(release.warnings ?? []), `pruning stopped: ${error.message}`])];
-    });
+    await addWarning(access, `pruning stopped: ${error.message}`);
   });
 }

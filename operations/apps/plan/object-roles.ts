@@ -1,6 +1,6 @@
 /** Says how a release treats an object: as settings that it may write again, or as work that runs once. Pure functions. */
 import { hasDeletePolicy, runsInRelease } from '../../../api/kinds/applications/sync-annotations.ts';
-import { traitsOf } from '../../../api/kinds/names.ts';
+import { isCustomKind, traitsOf } from '../../../api/kinds/names.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { isHook } from '../../../controllers/applications/remove-objects.ts';
 import { isGantryJob } from '../../apply/job-order.ts';
@@ -24,6 +24,6 @@ export function isRestorable(one: Pick<DesiredObject, 'object'>): boolean {
 
 /** Returns whether the object is a hook that only holds settings and outlasts its release, such as a ConfigMap. */
 export function isLastingHook(object: AnyObject): boolean {
-  const holdsSettings = traitsOf(object).holds === 'settings' && !isRun({ object });
+  const holdsSettings = traitsOf(object).holds === 'settings' && !isRun({ object }) && !isCustomKind(object);
   return holdsSettings && runsInRelease(object) && !hasDeletePolicy(object, 'HookSucceeded');
 }

@@ -18,7 +18,7 @@ import { shownName } from '../../objects/resource-names.ts';
 import type { AppAccess } from '../app-access.ts';
 import { handOver, planHandOver } from './hand-over.ts';
 import { isLastingHook, isRestorable } from './object-roles.ts';
-import { applyInOrder, ReleaseDryRun } from './write-objects.ts';
+import { applyInOrder, type Release, ReleaseDryRun } from './write-objects.ts';
 
 /** What a rollback does with one object of the release that it returns to. */
 export type RollbackStep = {
@@ -55,18 +55,22 @@ export async function planRollback(
   wanted: readonly DesiredObject[],
   options: RollbackOptions = {},
 ): Promise<RollbackStep[]> {
-  const steps = await planObjects(access, wanted, options);
+  const steps = await planObjects(access, wanted, { ...options, release: rollbackTo(wanted) });
   await planHandOver(access, resultOf(steps), writesOf(steps));
   return steps;
+}
+
+function rollbackTo(wanted: readonly DesiredObject[]): Release {
+  return { objects: wanted.map(({ object }) => object), isRollback: true };
 }
 
 export async function planObjects(
   access: AppAccess,
   wanted: readonly DesiredObject[],
-  { whyKept }: RollbackOptions = {},
+  { whyKept, release }: RollbackOptions & { release?: Release } = {},
 ): Promise<RollbackStep[]> {
   const { client } = access;
-  const dryRun = new ReleaseDryRun(access);
+  const dryRun = new ReleaseDryRun(access, release);
   const plan = async (one: DesiredObject): Promise<RollbackStep> => {
     const { resource, object } = one;
     const readLive = async (): Promise<AnyObject | undefined> =>
@@ -126,12 +130,13 @@ export async function carryOutRollback(
   timeoutMs: number,
 ): Promise<AppliedObject[]> {
   await handOver(access, resultOf(steps), { timeoutMs, takers: writesOf(steps) });
-  return writeSteps(access, steps);
+  return writeSteps(access, steps, rollbackTo(steps.map(({ wanted }) => wanted)));
 }
 
 export async function writeSteps(
   access: AppAccess,
   steps: readonly RollbackStep[],
+  release?: Release,
 ): Promise<AppliedObject[]> {
   const { client, onProgress } = access;
   const applied: AppliedObject[] = [];
@@ -144,7 +149,7 @@ export async function writeSteps(
     else if (step.action === 'write') {
       await storeProtections(client, step.protections);
       for (const note of step.notes) onProgress(note);
-      applied.push(...(await applyInOrder(access, [step.wanted], 0)));
+      applied.push(...(await applyInOrder(access, [step.wanted], 0, { release })));
     } else if (!step.isRoutine)
       onProgress(`${shownName(resource, object.metadata.name)} kept: ${step.reason}`);
   }

@@ -2,6 +2,7 @@
  * A StatefulSet does not replace a pod that never became ready, even when its template is restored, as in Kubernetes.
  * An application promises the previous release, so it deletes that pod.
  */
+import type { ApplicationStatus, Release } from '../../../api/kinds/applications/application-shapes.ts';
 import { isKind } from '../../../api/kinds/health/related.ts';
 import { annotatedWorkload } from '../../../api/kinds/pods/pod-owner.ts';
 import { StatefulSet, Task } from '../../../api/kinds/resources.ts';
@@ -12,6 +13,12 @@ import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { revisionLabel } from '../../../controllers/workloads/kubernetes/job-of.ts';
 import { poll } from '../../../lib/poll.ts';
 import type { AppAccess } from '../app-access.ts';
+
+/** Returns whether the objects that a release finds are those of one that never became healthy. */
+export function followsFailure({ releases = [] }: ApplicationStatus, { number }: Release): boolean {
+  const before = releases.findLast((each) => each.number < number && each.phase !== 'Rejected');
+  return before?.phase === 'Failed' || before?.phase === 'Superseded';
+}
 
 /**
  * Deletes the pods of the StatefulSets among `objects` that are not ready and that the rolling update has to replace.

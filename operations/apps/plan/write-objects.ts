@@ -20,16 +20,27 @@ import type { AppAccess } from '../app-access.ts';
 const parameters = { fieldManager: applyManager, fieldValidation: 'Strict' } as const;
 const schemaTimeoutMs = 10_000;
 
+/** The whole release, of which the autoscalers decide on replicas. Unset when drift is reverted. */
+export type Release = ApplySettings['release'];
+
 /**
  * Client-side apply replaces a list as a whole, which would remove the CA bundles that a chart's job or cert-manager has
  * written into a list of webhooks. Server-side apply keeps them.
  */
-export function settingsFor({ resource }: DesiredObject, { dryRun = false } = {}): ApplySettings {
+export function settingsFor(
+  { resource }: DesiredObject,
+  { dryRun = false, release }: { dryRun?: boolean; release?: Release } = {},
+): ApplySettings {
   const serverSide = resource.kind.endsWith('WebhookConfiguration') && {
     fieldManager: serverSideManager,
     force: true,
   };
-  return { parameters: { ...parameters, dryRun }, clientDryRun: false, ...(serverSide && { serverSide }) };
+  return {
+    parameters: { ...parameters, dryRun },
+    clientDryRun: false,
+    ...(serverSide && { serverSide }),
+    ...(release && { release }),
+  };
 }
 
 /** Returns whether `applied` changes the CustomResourceDefinition of the object's kind. */
@@ -50,11 +61,12 @@ export class ReleaseDryRun {
   /** The names of the roles and cluster-wide settings that the release creates, which admission looks up. */
   readonly #pending: string[] = [];
 
-  constructor(access: AppAccess) {
+  constructor(access: AppAccess, release: Release) {
     this.#access = access;
     this.#server = new ServerDryRun(access.client, {
       parameters: { ...parameters, dryRun: true },
       clientDryRun: false,
+      ...(release && { release }),
     });
   }
 
@@ -88,7 +100,7 @@ export async function applyInOrder(
   access: AppAccess,
   wanted: readonly DesiredObject[],
   timeoutMs: number,
-  earlier: readonly AppliedObject[] = [],
+  { earlier = [], release }: { earlier?: readonly AppliedObject[]; release?: Release } = {},
 ): Promise<AppliedObject[]> {
   const { clock, signal, onProgress } = access;
   const onWait = (job: string): void => onProgress(`job/${job}: waiting for the previous run to finish`);
@@ -97,13 +109,15 @@ export async function applyInOrder(
   for (const one of wanted) {
     const { resource, object } = one;
     const write = (isLast: boolean): Promise<Applied[] | undefined> =>
-      applyManifestObjects(access, [one], { ...settingsFor(one), rerunWait }).catch((error: unknown) => {
-        // An API server validates against the old schema until it has seen the changed definition.
-        const mayPass =
-          isSchemaError(error) && [...earlier, ...applied].some((each) => redefines(each, object));
-        if (isLast || !mayPass) throw error;
-        return undefined;
-      });
+      applyManifestObjects(access, [one], { ...settingsFor(one, { release }), rerunWait }).catch(
+        (error: unknown) => {
+          // An API server validates against the old schema until it has seen the changed definition.
+          const mayPass =
+            isSchemaError(error) && [...earlier, ...applied].some((each) => redefines(each, object));
+          if (isLast || !mayPass) throw error;
+          return undefined;
+        },
+      );
     const [result] = (await poll(write, { clock, signal, intervalMs: 250, timeoutMs: schemaTimeoutMs }))!;
     applied.push({ ...result!, resource });
     if (result!.verb !== 'unchanged')

@@ -34,13 +34,13 @@ test('a rollback of which one write would fail writes nothing, and is recorded a
 });
 
 // Reliability finding 7
-test('a rollback of a template to a smaller volume leaves its settings alone', async () => {
-  expect(await line.gantry('app create db --template postgresql --set size=1Gi --no-wait')).toMatchObject({
-    code: 0,
-  });
-  expect(await line.gantry('app sync db --set size=2Gi --no-wait')).toMatchObject({ code: 0 });
+test('a rollback that its template refuses leaves the settings alone, and is recorded as rejected', async () => {
+  await line.gantry('app create store --template object-store --no-wait');
+  expect(await line.gantry('app sync store --set servers=5 --no-wait')).toMatchObject({ code: 0 });
   const { items } = await line.cluster.client.list(ConfigMap);
-  expect((await line.gantry('app rollback db --no-wait')).err).toContain('was rejected, and changed nothing');
+  expect((await line.gantry('app rollback store --no-wait')).err).toContain(
+    'was rejected, and changed nothing',
+  );
   expect((await line.cluster.client.list(ConfigMap)).items).toEqual(items);
-  expect(await phases('db')).toEqual(['Applied', 'Applied', 'Rejected']);
+  expect(await phases('store')).toEqual(['Applied', 'Applied', 'Rejected']);
 });

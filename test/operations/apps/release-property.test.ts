@@ -1,0 +1,175 @@
+// @module-tag ci
+/**
+ * After any sequence of commits, failures, rollbacks and kills, the objects of an application equal those of a fresh
+ * deployment of the running commit, apart from kept data. To cover another kind of source, add it to `sources`.
+ */
+import { expect, onTestFinished, test } from 'vitest';
+import {
+  belongsTo,
+  currentRelease,
+  previousRelease,
+} from '../../../api/kinds/applications/application-state.ts';
+import { ConfigMap, Job, PersistentVolumeClaim, Secret, Service } from '../../../api/kinds/resources.ts';
+import type { AnyObject } from '../../../api/meta/object-meta.ts';
+import { interceptClient } from '../../../client/client-interceptor.ts';
+import { SimulatedCrash } from '../../../client/testing/faulty-client.ts';
+import { type Random, seededRandom, shuffled } from '../../../lib/random.ts';
+import { claim, list, object, service } from './app-objects.ts';
+import { accountOf, type DeployerRig, deployerRig } from './deployer-rig.ts';
+
+interface Source {
+  /** Returns the files of a commit that has these objects. */
+  files(objects: readonly object[]): Record<string, string | object>;
+  /** The annotations that make a job a hook, which runs before a release and is deleted after it. */
+  hook: Record<string, string>;
+}
+
+const sources: Record<string, Source> = {
+  manifests: {
+    files: (objects) => ({ 'shop.json': list(...objects) }),
+    hook: { 'argocd.argoproj.io/hook': 'PreSync', 'argocd.argoproj.io/hook-delete-policy': 'HookSucceeded' },
+  },
+};
+const seeds = (process.env['RELEASE_SEEDS'] ?? '1,2').split(',').map(Number);
+const stepsPerSeed = 8;
+
+const pick = <T>(random: Random, choices: readonly T[]): T => shuffled(choices, random)[0]!;
+
+function randomObjects(random: Random, { hook }: Source, fault: string): object[] {
+  const version = () => pick(random, ['1', '2', '3']);
+  const sometimes = <T>(...items: T[]): T[] => (random.next() < 0.6 ? items : []);
+  const settingsName = `settings-${version()}`;
+  const workload = (name: string, image: string, container: object, spec: object = {}) =>
+    service(name, '', {
+      template: { spec: { containers: [{ name: 'main', image, ...container }], ...spec } },
+    });
+  const data = Object.fromEntries([...sometimes(['a', version()]), ...sometimes(['b', version()])]);
+  return [
+    object('v1', 'ConfigMap', settingsName, { data: { ...data, always: 'set' } }),
+    workload('api', `shop:${fault === 'rollout' ? 'bad' : version()}`, {
+      envFrom: [{ configMapRef: { name: settingsName } }],
+    }),
+    ...sometimes(object('v1', 'Secret', 'token', { stringData: { ...data, token: version() } })),
+    ...sometimes(service('worker', `shop:${version()}`, { replicas: Number(version()) })),
+    ...sometimes<object>(
+      claim('data'),
+      workload(
+        pick(random, ['db', 'postgres']),
+        `db:${version()}`,
+        { volumeMounts: [{ name: 'data', mountPath: '/data' }] },
+        { volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }] },
+      ),
+    ),
+    ...shuffled(['web', 'frontend', 'admin'], random)
+      .slice(0, 2)
+      .map((name, index) =>
+        object('v1', 'Service', name, {
+          spec: { type: 'NodePort', ports: [{ port: 80, nodePort: 31_000 + index }] },
+        }),
+      ),
+    {
+      ...service('migrate', fault === 'hook' ? 'shop:bad' : 'shop:1', { type: 'Batch' }),
+      metadata: { name: 'migrate', annotations: hook },
+    },
+    ...(fault === 'invalid' ? [service('invalid', 'shop:1', { replicas: -1 })] : []),
+  ];
+}
+
+/** Returns what the application's files determine. A run stays after a failure, so that its logs can be read. */
+async function stateOf(rig: DeployerRig) {
+  const application = await rig.read();
+  const hasFailed = application.status.releases?.some(
+    ({ phase }) => phase !== 'Succeeded' && phase !== 'Rejected',
+  );
+  const state: Record<string, unknown> = {};
+  for (const resource of [ConfigMap, Secret, Service, Job]) {
+    const { items } = await rig.client.list(resource as typeof ConfigMap, { namespace: 'default' });
+    for (const one of items.filter((item) => belongsTo(item, application))) {
+      const {
+        metadata,
+        spec: { clusterIP: _ip, clusterIPs: _ips, ...spec } = {},
+        data,
+      } = { ...one } as AnyObject;
+      if (!(hasFailed && spec['type'] === 'Batch'))
+        state[`${resource.kind}/${metadata.name}`] = { labels: metadata.labels, spec, data };
+    }
+  }
+  return state;
+}
+
+/** Runs a deployer that dies after its write number `writes`, before it learns the result. */
+async function runUntilKilled(rig: DeployerRig, writes: number): Promise<void> {
+  let left = writes;
+  const dying = interceptClient(rig.cluster.clientAs(accountOf('default')), {
+    async call({ verb }, proceed) {
+      if (left <= 0) throw new SimulatedCrash();
+      const result = await proceed();
+      if (verb !== 'get' && verb !== 'list' && --left === 0) throw new SimulatedCrash();
+      return result;
+    },
+  });
+  await (await rig.newDeployer('default', dying)).run().catch((error: unknown) => {
+    if (left > 0) throw error;
+  });
+}
+
+test.each(Object.keys(sources).flatMap((name) => seeds.map((seed) => [name, seed] as const)))(
+  'an application of %s equals a fresh deployment of its running commit (seed %i)',
+  async (name, seed) => {
+    const [source, random] = [sources[name]!, seededRandom(seed)];
+    const rig = await deployerRig();
+    onTestFinished(() => rig.stop());
+    const commits = new Map<string | undefined, ReturnType<Source['files']>>();
+    const history: string[] = [];
+    const commit = async (fault: string) => {
+      const files = source.files(randomObjects(random, source, fault));
+      commits.set(await rig.git.push(files), files);
+    };
+    const freshStates = new Map<string | undefined, object>();
+    const deployFresh = async (id: string | undefined) => {
+      const fresh = await deployerRig();
+      try {
+        await fresh.git.push(commits.get(id)!);
+        await fresh.create();
+        expect((await fresh.run()).release).toBe(1);
+        return await stateOf(fresh);
+      } finally {
+        await fresh.stop();
+      }
+    };
+    await commit('none');
+    await rig.create();
+    await rig.run();
+    let hasClaim = false;
+    for (let step = 1; step <= stepsPerSeed; step++) {
+      const action = pick(random, [
+        'none',
+        'none',
+        'none',
+        'rollout',
+        'hook',
+        'invalid',
+        'rollback',
+        'rollback',
+      ]);
+      const isRollback = action === 'rollback' && previousRelease((await rig.read()).status) !== undefined;
+      if (isRollback) await rig.gantry('app rollback shop --no-wait');
+      else await commit(action);
+      const killedAfter = random.next() < 0.6 ? 5 + Math.floor(random.next() * 25) : undefined;
+      history.push(
+        `${isRollback ? 'rollback' : `commit with fault ${action}`}, killed after write ${killedAfter}`,
+      );
+      if (killedAfter) await runUntilKilled(rig, killedAfter);
+      // The next step then meets a release that is half done.
+      if (killedAfter && step < stepsPerSeed && random.next() < 0.4) continue;
+      const status = await rig.run();
+      const running = currentRelease(status)?.commit;
+      if (!freshStates.has(running)) freshStates.set(running, await deployFresh(running));
+      expect(await stateOf(rig), history.join('\n')).toEqual(freshStates.get(running));
+      const claims = (await rig.client.list(PersistentVolumeClaim)).items.length;
+      expect(claims, 'a claim was deleted').toBeGreaterThanOrEqual(Number(hasClaim));
+      hasClaim = claims > 0;
+    }
+  },
+  120_000,
+);
