@@ -134,7 +134,7 @@ export class Redactor {
     return this.#replace(withoutSourceLines(text), (word, before) => {
       if (/^\d{1,6}$/.test(word) && beforeLine.test(before)) return true;
       if (/^\d{1,6}\.?$/.test(word)) return beforeLimit.test(before) && !this.#isSecret(word);
-      return this.#isPublic(word) || (!this.#isSecret(word) && this.#hasSafeShape(word));
+      return this.#isPublic(word) || (this.#hasSafeShape(word) && !this.#isSecret(word));
     });
   }
 
