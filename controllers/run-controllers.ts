@@ -23,6 +23,7 @@ import {
 import { serviceAccountController } from './access/service-account/service-account.ts';
 import { tokenCleaner } from './access/token-cleaner/reconcile.ts';
 import { addControllers } from './add-controllers.ts';
+import { previewNetworkController } from './applications/previews/network.ts';
 import { previewController } from './applications/previews/reconcile.ts';
 import { applicationController } from './applications/reconcile.ts';
 import { jobAutoscalerController } from './autoscaling/horizontal-autoscaler/job-autoscaler.ts';
@@ -160,6 +161,7 @@ const controllers = (
   backfillController,
   applicationController,
   previewController(),
+  previewNetworkController,
   jobPlacementController(members),
   jobDispatchController(members),
   abandonedCopyController(members),

@@ -48,6 +48,8 @@ parameters:
     description: The container image.
     default: quay.io/jupyter/pyspark-notebook:2026-07-28
 checks:
+  - rule: ${{ parameters.image.matches(r'^[\w.:/@\[\]-]+$') }}
+    message: image must be the name of a container image, such as quay.io/jupyter/pyspark-notebook:latest
   - rule: ${{ parameters.domain.matches(r'^[a-z0-9]+([.-]+[a-z0-9]+)*$') }}
     message: domain must be a lowercase DNS name, such as notebooks.example.com
 notes: |

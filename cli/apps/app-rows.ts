@@ -56,6 +56,11 @@ export const appRows: readonly CommandRow[] = [
         description: "give each matching branch a preview, such as 'feature/*'; may be repeated",
         repeatable: true,
       },
+      {
+        flags: '--preview-set <name=value>',
+        description: 'like --set, for the previews, which get no value of --set; may be repeated',
+        repeatable: true,
+      },
       { flags: '--revert-drift', description: 'revert changes that others make to the objects' },
       {
         flags: '--service-account <name>',

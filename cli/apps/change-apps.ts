@@ -33,6 +33,7 @@ interface CreateOptions extends WaitOptions {
   secret?: string;
   interval?: string;
   previews?: string[];
+  previewSet?: string[];
   revertDrift?: boolean;
   serviceAccount?: string;
 }
@@ -49,6 +50,7 @@ const gitFlags = {
   secret: '--secret',
   interval: '--interval',
   previews: '--previews',
+  previewSet: '--preview-set',
   revertDrift: '--revert-drift',
   serviceAccount: '--service-account',
 };
@@ -69,6 +71,8 @@ export const createApp: CommandFunction<CreateOptions> = async (context, [name =
     throw new UsageError(
       "--git is required, for example --git https://git.example.com/team/shop.git, or --template with a name from 'gantry app catalog'",
     );
+  if (options.previewSet && !branches) throw new UsageError('--preview-set requires --previews');
+  const previewValues = options.previewSet && parseAssignments(options.previewSet, '--preview-set');
   const access = await appAccess(context, name);
   await installForLocalNodes(context, ['git']);
   // Only the deployer finds out whether the repository has anything to build.
@@ -78,7 +82,7 @@ export const createApp: CommandFunction<CreateOptions> = async (context, [name =
   await createApplication(access, {
     source: { url, ref, paths, secretName, interval },
     values: set && values,
-    previews: branches && { branches },
+    previews: branches && { branches, values: previewValues },
     drift: options.revertDrift ? 'Revert' : undefined,
     serviceAccountName: options.serviceAccount,
   });

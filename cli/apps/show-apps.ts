@@ -8,6 +8,7 @@ import {
   releaseName,
   shortCommit,
 } from '../../api/kinds/applications/application-state.ts';
+import { unisolatedWarning } from '../../api/kinds/applications/preview-isolation.ts';
 import { Application } from '../../api/kinds/resources.ts';
 import { undefinedIf } from '../../api/meta/api-error.ts';
 import { isWorking } from '../../api/meta/health.ts';
@@ -37,6 +38,8 @@ export const listApps: CommandFunction<{ allNamespaces?: boolean }> = async (
     const { metadata, status } = item;
     // With -A, a preview is listed once, below its parent.
     if (allNamespaces && metadata.annotations?.[previewNameAnnotation] !== undefined) continue;
+    const unisolated = unisolatedWarning(item.spec);
+    if (unisolated) notes.push(`${metadata.name}: ${unisolated}`);
     const previews = (status.previews ?? []).map(async ({ branch, namespace, message }) => ({
       name: `${metadata.name}@${branch}`,
       namespace,

@@ -9,6 +9,7 @@ import { tryCommand } from '../command.ts';
 import { removeFirewallRules } from './firewall/host-firewall.ts';
 import { syntaxByFamily } from './ip-family.ts';
 import { removeLocalRouting } from './local-routing.ts';
+import { removeClosedRoutes } from './policies/closed-routes.ts';
 import { removePolicyTables } from './policies/node-policies.ts';
 import { removeNodeRoutes } from './routes/node-routes.ts';
 import { removeServiceRoute } from './service-route.ts';
@@ -41,6 +42,7 @@ export async function removeNodeNetwork(runDirectory: string): Promise<void> {
   await removeTaskBridge();
   await removeSourceTable();
   await removePolicyTables();
+  await removeClosedRoutes();
   await removeLocalRouting();
   await removeNodeRoutes();
   await removeServiceRoute();

@@ -4,6 +4,7 @@
  * that an agent that starts during an outage can use it.
  */
 import { join } from 'node:path';
+import { closedToLabel } from '../../api/kinds/applications/preview-isolation.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { peersLabel } from '../../api/kinds/networking/policies/peer-groups.ts';
@@ -42,6 +43,7 @@ const copyIntervalMs = 5_000;
 const ofService = 'service';
 const ofJob = 'job';
 const ofPeers = 'peers';
+const closedTo = 'closed';
 const byAddress = 'address';
 
 export class ServiceData implements ServiceNames {
@@ -151,6 +153,11 @@ export class ServiceData implements ServiceNames {
     return this.#caches.slices.by(ofPeers, `${systemNamespace}/${group}`);
   }
 
+  /** Returns the EndpointSlices with the addresses to which the tasks of an isolated preview cannot connect. */
+  slicesClosedTo(namespace: string): EndpointSlice[] {
+    return this.#caches.slices.by(closedTo, `${systemNamespace}/${namespace}`);
+  }
+
   slicesAt(address: string): EndpointSlice[] {
     return this.#caches.slices.by(byAddress, address);
   }
@@ -211,6 +218,7 @@ function addSliceIndexes(cache: Indexed<EndpointSlice>): void {
   cache.addIndex(ofService, labelled(serviceNameLabel));
   cache.addIndex(ofJob, labelled(jobNameLabel));
   cache.addIndex(ofPeers, labelled(peersLabel));
+  cache.addIndex(closedTo, labelled(closedToLabel));
   cache.addIndex(byAddress, ({ endpoints }) =>
     endpoints.flatMap(({ addresses }) => addresses.map(canonicalAddress)),
   );

@@ -34,7 +34,11 @@ export async function createApplication(
     existing
       ? client.patch(Application, existing.metadata, { type: 'merge', body: { spec } }, { dryRun })
       : client.create(Application, { metadata: { namespace, name }, spec }, { dryRun });
-  const { serviceAccountName } = (await write(true)).spec;
+  const { serviceAccountName, previews } = (await write(true)).spec;
+  if (previews && previews.isolated === undefined)
+    onProgress(
+      'Warning: this cluster is too old to isolate previews, so they get the values of --set, and can connect to production',
+    );
   await ensureAccount(access, serviceAccountName);
   if (spec.previews) await allowPreviews(access);
   await write(false);

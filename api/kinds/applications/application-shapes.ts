@@ -68,6 +68,16 @@ const previewsShape = describedObject(
       { minItems: 1, maxItems: 32 },
     ),
     paths: optional(pathsShape('What a preview deploys. Defaults to spec.source.paths.')),
+    values: optional(
+      stringMap(
+        'The values of a preview, in place of spec.values. If unset, an isolated preview has none, and any other has spec.values.',
+      ),
+    ),
+    isolated: optional(
+      flag(
+        "Whether a preview is denied spec.values, connections to the tasks of the application's namespace, and the labels of that namespace that restrict nothing. Defaults to true, but stays unset, which means false, for previews that are older than this field.",
+      ),
+    ),
   },
 );
 

@@ -15,6 +15,8 @@ export const conditionTypes = {
   previews: 'PreviewsCreated',
   /** Present only while the Git server does not accept a commit status. */
   commitStatus: 'CommitStatusPosted',
+  /** False until the owner of an application from an earlier version has set `spec.previews.isolated`. */
+  isolation: 'PreviewsIsolated',
 } as const;
 
 export const shortCommit = (commit: string): string => commit.slice(0, 7);

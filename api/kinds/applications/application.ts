@@ -14,6 +14,7 @@ import { names } from '../names.ts';
 import { applicationFinalizer, deployerName } from './application-names.ts';
 import { type Application, applicationShape } from './application-shapes.ts';
 import { conditionTypes, currentRelease, shortCommit } from './application-state.ts';
+import { unisolatedWarning, withheldValuesWarning } from './preview-isolation.ts';
 
 export const applicationKind = defineKind<Application>({
   ...names.Application,
@@ -41,8 +42,20 @@ export const applicationKind = defineKind<Application>({
       ),
     ),
   ],
-  strategy: { nameError, validate: applicationCauses, beginDeletion },
+  strategy: {
+    nameError,
+    applyDefaults: isolateNewPreviews,
+    validate: applicationCauses,
+    warnings: ({ spec }) => [unisolatedWarning(spec) ?? [], withheldValuesWarning(spec) ?? []].flat(),
+    beginDeletion,
+  },
 });
+
+/** Previews from an earlier version may depend on production, so they stay as they are until their owner chooses. */
+function isolateNewPreviews({ spec: { previews } }: Application, old?: Application): void {
+  const before = old?.spec.previews;
+  if (previews && (!before || before.isolated !== undefined)) previews.isolated ??= true;
+}
 
 /** An application has the name of its Compose project, which may contain `_`. */
 function nameError(name: string): string | undefined {

@@ -2,11 +2,14 @@
  * The security policy that a namespace's labels impose on its tasks, and the permission needed to change
  * those labels (docs/security/pod-security.md).
  */
+
+import { hostNetworkLabel, imagelessLabel, securityPrefix } from '../../kinds/access/security-labels.ts';
 import {
   inheritedRolesLabel,
   maxPreviewsLabel,
   previewOfLabel,
 } from '../../kinds/applications/application-names.ts';
+import { inheritedPoliciesLabel, isolatedFromLabel } from '../../kinds/applications/preview-isolation.ts';
 import { queueLabel, runtimeClassLabel } from '../../kinds/jobs/job-labels.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { Cause } from '../../meta/api-error.ts';
@@ -23,15 +26,6 @@ import {
   securityLevels,
   securityViolations,
 } from './security-level.ts';
-
-export const securityPrefix = 'pod-security.kubernetes.io';
-/**
- * Label on Namespace, set by administrators. `allow` or `forbid`: whether tasks may share their node's network. The
- * default is `forbid` at the level `restricted`, and otherwise `allow`.
- */
-const hostNetworkLabel = 'gantry.dev/host-network';
-/** Label on Namespace, set by administrators. `allow` (the default) or `forbid` containers without an image. */
-export const imagelessLabel = 'gantry.dev/imageless-tasks';
 
 export type Mode = 'enforce' | 'warn' | 'audit';
 export type Labels = Readonly<Record<string, string>>;
@@ -63,7 +57,13 @@ const protectedLabels = [
 ];
 
 /** The labels that give users roles and further namespaces. Even a new namespace gets them only from an administrator. */
-const previewLabels = [maxPreviewsLabel, previewOfLabel, inheritedRolesLabel];
+const previewLabels = [
+  maxPreviewsLabel,
+  previewOfLabel,
+  inheritedRolesLabel,
+  inheritedPoliciesLabel,
+  isolatedFromLabel,
+];
 
 export interface Rule {
   /** The rule's name as it appears in messages to users, such as `security level baseline`. */

@@ -43,6 +43,7 @@ import { admitPod, defaultServiceAccount } from './pod-defaults.ts';
 import { admitPodOnlyFields } from './pod-only-fields.ts';
 import { admitNamespacePolicy, admitSecurity } from './pod-security.ts';
 import { admitPodTemplate } from './pod-templates.ts';
+import { admitPreviewEndpoints, withholdParentValues } from './previews.ts';
 import { admitPriority } from './priority-use.ts';
 import { admitQueueDeletion, admitQueueParent } from './queue-parent.ts';
 import { admitQueue } from './queue-use.ts';
@@ -175,6 +176,8 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitLimits, kinds: [Task, Claim], verb: 'create' },
   { run: admitResizeLimits, kinds: [Task], subresources: ['resize'] },
   { run: admitService, kinds: [names.Service], subresources: main },
+  { run: admitPreviewEndpoints, kinds: [names.Endpoints, names.EndpointSlice] },
+  { run: withholdParentValues, kinds: [names.Application], subresources: main },
   { run: admitQuotaGrowth, verb: 'update', exceptSubresources: ['status'] },
   // The size of a local snapshot is known only when the controller writes it to the status.
   { run: admitQuotaGrowth, kinds: [names.VolumeSnapshot], verb: 'update', subresources: ['status'] },

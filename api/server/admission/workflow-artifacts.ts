@@ -2,6 +2,8 @@
  * Shows admission the containers that the workflow controller adds to provide, save and delete artifacts. Otherwise a
  * workflow would be accepted, and then stop at the first step that needs one.
  */
+
+import { imagelessLabel } from '../../kinds/access/security-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import type { StepJobSpec, WorkflowDefinition, WorkflowStep } from '../../kinds/workflows/definition.ts';
@@ -12,7 +14,7 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import { definitionsOf } from './job-specs.ts';
-import { imagelessLabel, policyLabelsOf } from './namespace-policy.ts';
+import { policyLabelsOf } from './namespace-policy.ts';
 
 export interface ArtifactImage {
   /** Undefined if the containers run the programs of their node. */

@@ -1,4 +1,6 @@
 /** Decides which preview namespaces one namespace needs, and what they copy from it. Pure functions. */
+
+import { hostNetworkLabel, restricts } from '../../../api/kinds/access/security-labels.ts';
 import {
   applicationAnnotation,
   inheritedRolesLabel,
@@ -6,6 +8,12 @@ import {
   previewOfLabel,
 } from '../../../api/kinds/applications/application-names.ts';
 import { applicationKeyOf } from '../../../api/kinds/applications/application-state.ts';
+import {
+  inheritedPoliciesLabel,
+  isolatedFromLabel,
+  previewLabelsAnnotation,
+  previewSourceAnnotation,
+} from '../../../api/kinds/applications/preview-isolation.ts';
 import { previewNamespace } from '../../../api/kinds/applications/preview-names.ts';
 import type { Application, Namespace } from '../../../api/kinds/resources.ts';
 import { type AnyObject, keyOf, type ObjectMeta } from '../../../api/meta/object-meta.ts';
@@ -59,16 +67,41 @@ const ownLabels = new Set([
   maxPreviewsLabel,
   previewOfLabel,
   inheritedRolesLabel,
+  inheritedPoliciesLabel,
+  isolatedFromLabel,
 ]);
 const ownAnnotations = new Set(['kubectl.kubernetes.io/last-applied-configuration', applicationAnnotation]);
 
-/** A preview has the labels and annotations of its parent, because policies select namespaces by them. */
-export function previewMetadata({ metadata }: Namespace, { namespace }: WantedPreview): ObjectMeta {
-  const labels = { ...omitFields(metadata.labels ?? {}, ownLabels), [previewOfLabel]: metadata.name };
+/**
+ * Returns the metadata of a preview's namespace. A label of the parent can admit a namespace as well as restrict it, so
+ * an isolated preview gets only those that are known to restrict, and those that an administrator has listed. Admission
+ * policies that select the parent by any other label follow `inheritedPoliciesLabel`.
+ */
+export function previewMetadata(
+  { metadata }: Namespace,
+  { namespace, application }: WantedPreview,
+): ObjectMeta {
+  const isolated = application.spec.previews?.isolated;
+  const listed = metadata.annotations?.[previewLabelsAnnotation]?.split(',').map((key) => key.trim());
+  const copied = Object.entries(metadata.labels ?? {}).filter(
+    ([key, value]) =>
+      !ownLabels.has(key) && (restricts(key, value) || (listed ? listed.includes(key) : !isolated)),
+  );
+  const labels = {
+    ...Object.fromEntries(copied),
+    [previewOfLabel]: metadata.name,
+    ...((isolated !== undefined || listed) && { [inheritedPoliciesLabel]: metadata.name }),
+    ...(isolated && { [isolatedFromLabel]: metadata.name }),
+    // A node cannot tell a task on its own network from itself.
+    ...(isolated && !listed?.includes(hostNetworkLabel) && { [hostNetworkLabel]: 'forbid' }),
+  };
   return {
     name: namespace,
     labels: { ...labels, 'kubernetes.io/metadata.name': namespace },
-    annotations: omitFields(metadata.annotations ?? {}, ownAnnotations),
+    annotations: {
+      ...omitFields(metadata.annotations ?? {}, ownAnnotations),
+      [previewSourceAnnotation]: keyOf(application),
+    },
   } as ObjectMeta;
 }
 

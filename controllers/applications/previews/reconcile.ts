@@ -1,6 +1,6 @@
 /**
  * The preview controller. For each branch that an application lists in `status.previews`, it keeps a namespace with the
- * labels, quotas, limits and network policies of the application's own. Its key is the name of that parent namespace.
+ * restricting labels, quotas, limits and network policies of the application's own. Its key is the name of that parent namespace.
  *
  * Invariant: users get their roles in a preview only after its policies exist.
  */
@@ -10,6 +10,7 @@ import {
   previewOfLabel,
 } from '../../../api/kinds/applications/application-names.ts';
 import { conditionTypes } from '../../../api/kinds/applications/application-state.ts';
+import { unisolatedWarning } from '../../../api/kinds/applications/preview-isolation.ts';
 import {
   Application,
   LimitRange,
@@ -67,7 +68,10 @@ export function previewController(): ControllerDefinition {
 async function reconcilePreviews(name: string, context: ReconcileContext): Promise<void> {
   const { cache, client } = context;
   const isUnused = ({ spec, status }: Application): boolean =>
-    !spec.previews && !status.conditions?.some(({ type }) => type === conditionTypes.previews);
+    !spec.previews &&
+    !status.conditions?.some(
+      ({ type }) => type === conditionTypes.previews || type === conditionTypes.isolation,
+    );
   if (cache(Namespace).by(previewOfLabel, name).length === 0 && cache(Application).list(name).every(isUnused))
     return;
   const parent = cache(Namespace).get(name);
@@ -92,6 +96,11 @@ async function reconcilePreviews(name: string, context: ReconcileContext): Promi
     const message = `no preview for ${someNames(branches)}, because the namespace allows ${plan.limit}; an administrator can run: gantry label namespace ${name} ${maxPreviewsLabel}=NUMBER --overwrite`;
     const problem = branches.length > 0 ? { reason: 'TooManyPreviews', message } : undefined;
     await reportProblem(context, application, { type: conditionTypes.previews, problem });
+    const warning = unisolatedWarning(application.spec);
+    await reportProblem(context, application, {
+      type: conditionTypes.isolation,
+      problem: warning === undefined ? undefined : { reason: 'NotChosen', message: warning },
+    });
   }
   if (!parent || parent.metadata.deletionTimestamp !== undefined) return;
   for (const preview of plan.wanted) {

@@ -5,10 +5,12 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { LookupFunction } from 'node:net';
+import { isolatedFromLabel } from '../../../api/kinds/applications/preview-isolation.ts';
 import { selects } from '../../../api/kinds/networking/policies/isolation.ts';
 import { ownAddresses } from '../../../api/kinds/networking/policies/peer-groups.ts';
 import {
   EndpointSlice,
+  Namespace,
   NetworkPolicy,
   Node,
   type Resource,
@@ -62,18 +64,23 @@ export const outgoingCachedKinds: readonly Resource<KubeObject>[] = [
   Service,
   Task,
   NetworkPolicy,
+  Namespace,
 ];
 
 export function outgoing(
   { namespace, useClusterIps, preferredTasks = [], ...options }: OutgoingOptions,
   { cache }: Caches,
 ): Outgoing {
-  const closed = () => policyProtectedAddresses(namespace, { cache });
+  const parent = cache(Namespace).get(namespace)?.metadata.labels?.[isolatedFromLabel];
+  const closed = () => [
+    ...policyProtectedAddresses(namespace, { cache }),
+    ...(parent === undefined ? [] : cache(Task).list(parent).flatMap(ownAddresses)),
+  ];
   const guardOf = (port: number): AddressGuard =>
     new AddressGuard({
       ...options,
       own: () => [...machineAddresses({ cache }), ...closed()],
-      isOffered: (address) => isOffered({ address, port }, { cache }),
+      isOffered: (address) => isOffered({ address, port }, { cache, parent }),
       problemBehind: (address) => problemBehind({ address, port }),
     });
   /** Returns why a Service's address is refused. It forwards to any of its endpoints, so all must be allowed. */
@@ -87,7 +94,7 @@ export function outgoing(
       const guard = new AddressGuard({
         ...options,
         own: () => own,
-        isOffered: (plain) => isOffered({ address: plain, port }, { cache }),
+        isOffered: (plain) => isOffered({ address: plain, port }, { cache, parent }),
       });
       const problem = guard.problemOf(address);
       if (problem) return `${subject} whose endpoint ${problem}`;
@@ -96,6 +103,8 @@ export function outgoing(
   };
   const targetOf: Outgoing['targetOf'] = (host, port) => {
     const target = serviceTarget({ host, port }, { namespace, cache, preferredTasks });
+    if (target && target.service.metadata.namespace === parent)
+      throw new ApiError('Forbidden', `an isolated preview cannot connect to namespace ${parent}`);
     const guard = target?.isDeclared
       ? new AddressGuard({
           ...options,
@@ -171,15 +180,18 @@ function machineAddresses({ cache }: Caches): string[] {
 /**
  * Returns whether webhooks and probes may connect to this port of a node. Node addresses are normally blocked
  * for them, to prevent SSRF. The exception is a port that a host-network task on the node declares, such as a
- * port of the ingress proxy.
+ * port of the ingress proxy. The tasks of `parent`, from which the caller is isolated, offer none.
  */
-function isOffered({ address, port }: { address: string; port: number }, { cache }: Caches): boolean {
+function isOffered(
+  { address, port }: { address: string; port: number },
+  { cache, parent }: Caches & { parent: string | undefined },
+): boolean {
   const nodes = cache(Node)
     .list()
     .filter(({ status }) => (status.addresses ?? []).some((each) => each.address === address))
     .map(({ metadata }) => metadata.name);
-  const isThere = ({ spec: { nodeName = '', hostNetwork = true } }: Task): boolean =>
-    hostNetwork && nodes.includes(nodeName);
+  const isThere = ({ metadata, spec: { nodeName = '', hostNetwork = true } }: Task): boolean =>
+    hostNetwork && metadata.namespace !== parent && nodes.includes(nodeName);
   return (
     nodes.length > 0 &&
     cache(Task)

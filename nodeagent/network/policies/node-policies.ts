@@ -21,6 +21,7 @@ import {
   syntaxByFamily,
 } from '../ip-family.ts';
 import { LocalRouting } from '../local-routing.ts';
+import { ClosedRoutes } from './closed-routes.ts';
 import { decideTable, type LocalTask, type PolicyTable } from './decide-table.ts';
 import { PolicyData, type PolicyDataOptions } from './policy-data.ts';
 import { policyTableName, tableChanges, wholeTable } from './table-text.ts';
@@ -72,12 +73,14 @@ export class NodePolicies {
   #isCleared = false;
   #hasWarned = false;
   readonly #routing = new LocalRouting();
+  readonly #closed: ClosedRoutes;
 
   constructor(options: NodePoliciesOptions) {
     const { clock = systemClock, logger } = options;
     this.#options = options;
     this.#clock = clock;
     this.#data = new PolicyData({ ...options, clock });
+    this.#closed = new ClosedRoutes((namespace) => options.services.slicesClosedTo(namespace), logger);
     this.#loop = new Loop({
       name: 'network-policies',
       step: () => this.#resync(),
@@ -142,6 +145,8 @@ export class NodePolicies {
     if (!this.#data.isKnown) return false;
     const [address = '', port] = target.split(' . ');
     if ([address, ...this.#options.nodeAddresses].includes(client)) return true;
+    const namespace = this.#local().find((local) => local.address === client)?.task.metadata.namespace;
+    if (namespace && this.#closed.isClosed(namespace, { address, port: Number(port) })) return false;
     const allows = (direction: Direction, own: string, other: string): boolean => {
       const task = this.#local().find((local) => local.address === own)?.task;
       const policies = this.#data.policiesIn(task?.metadata.namespace ?? '');
@@ -175,6 +180,7 @@ export class NodePolicies {
     if (!this.#data.isKnown) void this.#data.whenKnown();
     for (const words of [...this.#tables.keys()]) if (!(await hasTable(words))) this.#tables.delete(words);
     await this.#routing.check();
+    await this.#closed.check();
     await this.#apply();
     await this.#data.copy();
   }
@@ -197,6 +203,7 @@ export class NodePolicies {
 
   async #pass(): Promise<void> {
     if (!this.#data.isKnown) return;
+    await this.#closed.sync(this.#local());
     if (this.#data.isEmpty) {
       if (!this.#isCleared) await removePolicyTables();
       this.#isCleared = true;

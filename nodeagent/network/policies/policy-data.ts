@@ -17,7 +17,7 @@ import type { ApiPartOptions } from '../../part-options.ts';
 import type { ServiceData } from '../service-data.ts';
 
 export interface PolicyDataOptions extends ApiPartOptions {
-  services: Pick<ServiceData, 'isKnown' | 'slicesOfPeers' | 'onChange'>;
+  services: Pick<ServiceData, 'isKnown' | 'slicesOfPeers' | 'slicesClosedTo' | 'onChange'>;
   /** The directory that holds the on-disk copy of the policies. */
   directory: string;
 }

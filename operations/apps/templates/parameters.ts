@@ -29,11 +29,11 @@ function isTime(text: string): boolean {
 }
 
 /** Parses the arguments of `--set`. As in Helm, the last value of a name counts. */
-export function parseAssignments(assignments: readonly string[] = []): Values {
+export function parseAssignments(assignments: readonly string[] = [], flag = '--set'): Values {
   return Object.fromEntries(
     assignments.map((text) => {
       const at = text.indexOf('=');
-      if (at < 1) throw new UsageError(`--set: expected NAME=VALUE, got ${JSON.stringify(text)}`);
+      if (at < 1) throw new UsageError(`${flag}: expected NAME=VALUE, got ${JSON.stringify(text)}`);
       return [text.slice(0, at), text.slice(at + 1)];
     }),
   );

@@ -109,6 +109,7 @@ test('bad input is refused before anything is created', async () => {
     ['db --template postgresql --set restoreTo=2030-01-01T00:00:00Z', 'restoreTo needs restoreFrom'],
     ['db --template notebook', 'domain is required'],
     ['db --template notebook --set domain=https://lab.example', 'domain must be a lowercase DNS name'],
+    ['db --template notebook --set domain=a --set image=a\nspark.master=b', 'image must be the name of'],
     ['db --template ci --set git=https://user:token@git.example/shop', 'pass credentials with gitSecret'],
     ['db --template ci --set git=--upload-pack=x', 'git must be a URL'],
     ['db --template object-store --set copies=3', 'servers must be greater than copies'],

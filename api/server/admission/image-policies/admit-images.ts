@@ -12,13 +12,13 @@ import type { ImagePolicy } from '../../../kinds/resources.ts';
 import { type ImageName, parseReference } from '../../../kinds/tasks/image-reference.ts';
 import type { TaskSpec } from '../../../kinds/tasks/task.ts';
 import { hasReason } from '../../../meta/api-error.ts';
-import { matchesLabels, requirementsOf } from '../../../meta/label-selector.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import type { Call } from '../../call.ts';
 import { kindId } from '../../objects/keys.ts';
 import { forbiddenWrite } from '../../objects/object-lifecycle.ts';
 import { componentNames } from '../../user.ts';
 import { taskSpecsOf, workloadSpecsOf } from '../job-specs.ts';
+import { selectsNamespace } from '../previews.ts';
 import { admitStoredImages } from '../stored-images.ts';
 import { artifactImagesOf } from '../workflow-artifacts.ts';
 import { type ImageUse, imageUses } from './image-uses.ts';
@@ -108,11 +108,10 @@ function imagesOf({ served }: Call, object: AnyObject): SpecImage[] {
 
 const asPolicy = (object: AnyObject): ImagePolicy => object as ImagePolicy;
 
-function policiesOf({ backend: { cache }, path: { namespace = '' } }: Call): ImagePolicy[] {
-  const labels = cache.kind(names.Namespace).get(namespace)?.parse().metadata.labels;
-  return [...cache.kind(names.ImagePolicy).list()]
+function policiesOf(call: Call): ImagePolicy[] {
+  return [...call.backend.cache.kind(names.ImagePolicy).list()]
     .map((cached) => cached.fact(asPolicy))
-    .filter(({ spec }) => matchesLabels(requirementsOf(spec.namespaceSelector ?? {}), labels));
+    .filter(({ spec }) => selectsNamespace(call, spec.namespaceSelector ?? {}, call.path.namespace ?? ''));
 }
 
 interface PolicyCheck {

@@ -19,6 +19,7 @@ import type { CachedObject } from '../../objects/cached-object.ts';
 import { qualified } from '../../objects/object-lifecycle.ts';
 import { normalCopy } from '../../protobuf/normal-form.ts';
 import type { WatchCache } from '../../watch/watch-cache.ts';
+import { namespaceLabels, policyParentOf } from '../previews.ts';
 import { admissionRequest } from './admission-request.ts';
 import { variablesOf } from './cel-variables.ts';
 import { type CelVariables, Evaluation } from './evaluation.ts';
@@ -195,7 +196,11 @@ function failuresOf(
 ): Failure[] {
   const { namespace = '', call } = subject;
   const own = call.backend.cache.kind(names.Namespace).get(namespace)?.parse() ?? null;
-  const known = { ...variables, namespaceObject: celValue({}, own && normalCopy(own)) };
+  const parent = policyParentOf(call, namespace);
+  // An expression can choose its rules by a label of the parent that the preview does not get.
+  const labels = parent && { ...namespaceLabels(call, parent), ...own?.metadata.labels };
+  const shown = own && labels ? { ...own, metadata: { ...own.metadata, labels } } : own;
+  const known = { ...variables, namespaceObject: celValue({}, shown && normalCopy(shown)) };
   return params.flatMap((each) =>
     brokenRules(
       policy,

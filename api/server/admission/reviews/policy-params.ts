@@ -7,6 +7,7 @@ import type { ParamRef } from '../../../kinds/admission/validating-admission-pol
 import { matchesLabels, requirementsOf } from '../../../meta/label-selector.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import type { CachedObject } from '../../objects/cached-object.ts';
+import { policyParentOf } from '../previews.ts';
 import type { Subject } from './subject.ts';
 
 type ParamKind = ValidatingAdmissionPolicy['spec']['paramKind'];
@@ -27,8 +28,9 @@ interface Misconfiguration {
 export async function paramsOf(
   paramKind: ParamKind,
   ref: ParamRef | undefined,
-  { call: { backend }, namespace: requested }: Subject,
+  { call, namespace: own }: Subject,
 ): Promise<Params | Misconfiguration> {
+  const { backend } = call;
   if (!paramKind) return [null];
   const [version = '', group = ''] = paramKind.apiVersion.split('/').reverse();
   const served = backend.kinds.byKind(group, version, paramKind.kind);
@@ -39,6 +41,8 @@ export async function paramsOf(
     };
   if (!ref) return [null];
   const { kind } = served;
+  // A branch must not choose the parameters of the policies that restrict its preview.
+  const requested = own && (policyParentOf(call, own) ?? own);
   const { name, selector, namespace = requested, parameterNotFoundAction } = ref;
   if (kind.namespaced && namespace === undefined)
     return {

@@ -13,8 +13,8 @@ import {
   matchesLabels,
   requirementsOf,
 } from '../../../meta/label-selector.ts';
-import type { AnyObject } from '../../../meta/object-meta.ts';
 import { kindId } from '../../objects/keys.ts';
+import { selectsNamespace } from '../previews.ts';
 import { type CelVariables, Evaluation } from './evaluation.ts';
 import type { Form, Objects, Subject } from './subject.ts';
 
@@ -102,14 +102,9 @@ function matchesNamespace(
 ): boolean {
   if (isEmpty(selector) || namespace === undefined) return true;
   const isNamespace = kindId(call.served.kind) === kindId(names.Namespace);
-  const labels = isNamespace
-    ? (object ?? old)?.metadata.labels
-    : call.backend.cache.kind(names.Namespace).get(namespace)?.fact(labelsOf);
-  return matchesLabels(requirementsOf(selector), labels);
-}
-
-function labelsOf({ metadata }: AnyObject): Labels | undefined {
-  return metadata.labels;
+  return isNamespace
+    ? matchesLabels(requirementsOf(selector), (object ?? old)?.metadata.labels)
+    : selectsNamespace(call, selector, namespace);
 }
 
 function matchesObject(selector: LabelSelector, form: Form, { object, old }: Objects): boolean {

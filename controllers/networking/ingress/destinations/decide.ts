@@ -3,6 +3,7 @@
  * NetworkPolicies itself, because a node does not enforce them between a proxy and a task on that node. Pure
  * functions.
  */
+import { isolatedFromLabel } from '../../../../api/kinds/applications/preview-isolation.ts';
 import { isolationOf } from '../../../../api/kinds/networking/policies/isolation.ts';
 import { ownAddresses, type PeerGroup } from '../../../../api/kinds/networking/policies/peer-groups.ts';
 import { allowedBy } from '../../../../api/kinds/networking/policies/rule-match.ts';
@@ -29,9 +30,11 @@ export function approveService(
   const service = cache(Service).get(key);
   const wanted = service?.spec.ports?.find((each) => each.port === port && each.protocol === 'TCP');
   if (!service || !wanted) return { problem: `Service ${key} does not exist or has no TCP port ${port}` };
+  const labels = cache(Namespace).get(namespace)?.metadata.labels;
+  if (labels?.[isolatedFromLabel] === service.metadata.namespace)
+    return { problem: `an isolated preview cannot connect to Service ${key}` };
   const policies = ingressPolicies(service, { cache });
   if (policies.length === 0) return {};
-  const labels = cache(Namespace).get(namespace)?.metadata.labels;
   const isIn = ({ namespaceSelector, podSelector }: PeerGroup): boolean =>
     namespaceSelector !== undefined &&
     matchesLabels(requirementsOf(namespaceSelector), labels) &&
@@ -58,6 +61,18 @@ function ingressPolicies({ metadata }: Service, { cache }: Caches): NetworkPolic
     .filter(({ spec }) => spec?.policyTypes?.includes('Ingress') ?? true);
 }
 
+function publishedAddresses({ spec, status }: Service): string[] {
+  return [...(spec.externalIPs ?? []), ...(status.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? [])];
+}
+
+/** Returns the addresses of the load balancers that the namespace cannot reach, because it is an isolated preview. */
+export function closedAddressesOf(namespace: string, { cache }: Caches): string[] {
+  const parent = cache(Namespace).get(namespace)?.metadata.labels?.[isolatedFromLabel];
+  return parent === undefined
+    ? []
+    : cache(Service).list(parent).flatMap(publishedAddresses).map(canonicalAddress);
+}
+
 const maxAddresses = 8;
 
 /** Approves the addresses of hosts outside the cluster. */
@@ -79,22 +94,27 @@ export class HostApprover {
     const published = services
       .filter((service) => service.spec.externalIPs?.length || service.status.loadBalancer?.ingress?.length)
       .filter((service) => ingressPolicies(service, { cache }).length > 0)
-      .flatMap(({ spec, status }) => [
-        ...(spec.externalIPs ?? []),
-        ...(status.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? []),
-      ]);
+      .flatMap(publishedAddresses);
     const tasks = cache(Task).list().flatMap(ownAddresses);
     const clusterIps = services.flatMap(({ spec }) => spec.clusterIPs ?? []);
     this.#internal = new Set([...clusterIps, ...published, ...tasks].map(canonicalAddress));
   }
 
   /** Decides which addresses of the host the proxies may connect to. `resolved` is the result of its DNS lookup. */
-  approve({ host, port }: { host: string; port: number }, resolved: readonly string[]): Approval {
+  approve(
+    { host, port }: { host: string; port: number },
+    resolved: readonly string[],
+    closed: readonly string[] = [],
+  ): Approval {
     const all = resolved.map(canonicalAddress).sort();
     if (all.length === 0) return { problem: `${host} has no address in DNS` };
     const isProxyPort = port === proxyPorts.http || port === proxyPorts.https;
     if (isProxyPort && all.every((address) => this.#nodes.has(address))) return { isIngress: true };
-    const problems = all.map((address) => this.#problemOf(address));
+    const problems = all.map((address) =>
+      closed.includes(address)
+        ? `an isolated preview cannot connect to ${address}`
+        : this.#problemOf(address),
+    );
     const addresses = all.filter((_, at) => problems[at] === undefined).slice(0, maxAddresses);
     return addresses.length > 0 ? { addresses } : { problem: `${host} is not allowed: ${problems[0]}` };
   }

@@ -29,7 +29,7 @@ import { byAge } from '../../../toolkit/by-age.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import { servedIngresses } from '../served-ingresses.ts';
 import { isStatusOnlyChange } from '../summary.ts';
-import { approveService, HostApprover } from './decide.ts';
+import { approveService, closedAddressesOf, HostApprover } from './decide.ts';
 import {
   type Approval,
   anyOther,
@@ -98,7 +98,7 @@ async function reconcileAll(context: ReconcileContext, memory: Memory): Promise<
     const addresses =
       memory.hosts.get(destination.host)?.addresses ??
       approvalsIn(record?.data, namespace)[destinationKey(destination)]?.addresses;
-    return hosts.approve(destination, addresses ?? []);
+    return hosts.approve(destination, addresses ?? [], closedAddressesOf(namespace, context));
   };
   const data = Object.fromEntries(
     [...wanted].map(([namespace, destinations]) => {

@@ -13,7 +13,7 @@ import { NodePolicies } from '../../../../nodeagent/network/policies/node-polici
 import { patience } from '../../../kit/eventually.ts';
 import { record, task } from '../../../kit/nodeagent-objects.ts';
 
-const services = { isKnown: true, slicesOfPeers: () => [], onChange: () => {} };
+const services = { isKnown: true, slicesOfPeers: () => [], slicesClosedTo: () => [], onChange: () => {} };
 const clock = new VirtualClock();
 const own = record(task({ spec: { hostNetwork: false } }));
 let directory: string;

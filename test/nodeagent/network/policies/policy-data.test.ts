@@ -11,7 +11,7 @@ import { silentLogger } from '../../../../lib/logger.ts';
 import { PolicyData } from '../../../../nodeagent/network/policies/policy-data.ts';
 import { ControlPlane } from '../../../controllers/control-plane.ts';
 
-const services = { isKnown: true, slicesOfPeers: () => [], onChange: () => {} };
+const services = { isKnown: true, slicesOfPeers: () => [], slicesClosedTo: () => [], onChange: () => {} };
 let directory: string;
 let plane: ControlPlane;
 const ends: (() => Promise<void>)[] = [];
