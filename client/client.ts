@@ -72,6 +72,8 @@ export interface WatchParameters
 }
 
 export interface WriteParameters {
+  /** Has the API server allow only what the role `edit` may do in this namespace. An older one answers Forbidden. */
+  asEditorOf?: string | undefined;
   /** Validates the request and returns the result without persisting it. */
   dryRun?: boolean | undefined;
   fieldManager?: string | undefined;
@@ -79,7 +81,7 @@ export interface WriteParameters {
   signal?: AbortSignal | undefined;
 }
 
-export interface DeleteParameters {
+export interface DeleteParameters extends Pick<WriteParameters, 'asEditorOf'> {
   /** For a task, the cause that `gantry usage --terminations` reports. */
   cause?: TerminationCause | undefined;
   gracePeriodSeconds?: number | undefined;
@@ -289,7 +291,7 @@ export interface Client {
   stream(path: string, signal?: AbortSignal, accept?: string | Record<string, string>): AsyncIterable<Buffer>;
 }
 
-export interface RawOptions {
+export interface RawOptions extends Pick<WriteParameters, 'asEditorOf'> {
   method?: string;
   body?: unknown;
   accept?: string;

@@ -10,6 +10,7 @@ import { constants } from 'node:buffer';
 import { apiVersionOf, defaultNamespace, names } from '../api/kinds/names.ts';
 import type { Resource } from '../api/kinds/resources.ts';
 import { ApiError, type Status } from '../api/meta/api-error.ts';
+import { editorLimitHeader } from '../api/meta/editor-limit.ts';
 import { unmarkIntegers } from '../api/meta/exact-integers.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
 import { patchTypes } from '../api/meta/patch-types.ts';
@@ -178,14 +179,15 @@ export class HttpClient implements Client {
   async delete<T extends KubeObject>(
     resource: Resource<T>,
     key: ObjectKey,
-    { dryRun = false, signal, ...options }: DeleteParameters = {},
+    { dryRun = false, signal, asEditorOf, ...options }: DeleteParameters = {},
   ): Promise<void> {
-    await this.#write({ verb: 'delete', resource, key, options }, { dryRun, signal });
+    await this.#write({ verb: 'delete', resource, key, options }, { dryRun, signal, asEditorOf });
   }
 
   async transact(writes: readonly Write[], parameters: WriteParameters = {}): Promise<KubeObject[]> {
     const operations = writes.map((write) => operationOf(write, parameters));
-    const call = { method: 'POST', body: { operations }, signal: parameters.signal };
+    const { signal, asEditorOf } = parameters;
+    const call = { method: 'POST', body: { operations }, signal, asEditorOf };
     const answer = await this.#call(`/apis/${apiVersionOf(names.Task)}/transactions`, call);
     return (answer as { objects: KubeObject[] }).objects;
   }
@@ -233,7 +235,8 @@ export class HttpClient implements Client {
   #write<T>(write: Write, parameters: WriteParameters): Promise<T> {
     const { path, ...call } = operationOf(write, parameters);
     const isRepeatable = parameters.dryRun === true || versionOf(write) !== undefined;
-    return this.#call(path, { ...call, signal: parameters.signal, isRepeatable }) as Promise<T>;
+    const { signal, asEditorOf } = parameters;
+    return this.#call(path, { ...call, signal, asEditorOf, isRepeatable }) as Promise<T>;
   }
 
   async #call(path: string, call: Call): Promise<unknown> {
@@ -243,6 +246,7 @@ export class HttpClient implements Client {
       'user-agent': this.#userAgent,
       [storedFormHeader]: '1',
     };
+    if (call.asEditorOf !== undefined) headers[editorLimitHeader] = call.asEditorOf;
     if (body !== undefined) headers['content-type'] = contentType ?? 'application/json';
     const answer = await this.#transport.request({
       method,

@@ -14,7 +14,7 @@ import { durationMsOf, flagOf } from '../meta/query-values.ts';
 import type { Auditor, RequestFacts } from './access/auditor.ts';
 import { type Authenticator, bearerToken } from './access/authenticate.ts';
 import { requireAuthorized, type Verb } from './access/authorize.ts';
-import { actingUser } from './access/impersonate.ts';
+import { actingUser, limitedUser } from './access/impersonate.ts';
 import { withIssuerToken } from './access/issuers/token-issuers.ts';
 import type { LimitedRequest, RequestLimits } from './access/request-limits.ts';
 import { turnFor } from './access/request-turns.ts';
@@ -131,7 +131,10 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   const caller =
     request.user ?? (await issuedUser(pipeline, credentials)) ?? authenticate(pipeline, credentials);
   facts.caller = caller;
-  const user = request.user ?? actingUser(caller, request.headers, backend.grants);
+  const user = limitedUser(
+    request.user ?? actingUser(caller, request.headers, backend.grants),
+    request.headers,
+  );
   facts.user = user;
   auditor?.received(facts);
   const remote = remoteServiceOf(backend, path, (...own) => pipeline.documents.isOwn(...own));

@@ -10,6 +10,8 @@ export interface User {
   /** What a token or an impersonation header says about the user besides. These fields grant no permissions. */
   uid?: string;
   extra?: Readonly<Record<string, readonly string[]>>;
+  /** If set, the user may do only what both `caller` and the role `edit` in `namespace` may. */
+  limit?: { namespace: string; caller: User };
 }
 
 /** The user for requests without credentials. It can read only the health and version endpoints. */

@@ -8,14 +8,12 @@ import {
   releaseName,
 } from '../../api/kinds/applications/application-state.ts';
 import type { Application } from '../../api/kinds/resources.ts';
-import { hostPortsAnnotation } from '../../api/kinds/services/host-ports.ts';
-import { hostAccessAnnotation } from '../../api/kinds/tasks/access-grant.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
-import { isEditable } from '../../controllers/applications/remove-objects.ts';
 import { durationMs } from '../../lib/duration.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { DesiredObject } from '../apply/manifest-objects.ts';
 import { type AppAccess, readApplication } from './app-access.ts';
+import { editorLimit } from './editor-limit.ts';
 import { followRelease } from './follow-release.ts';
 import { isRun } from './plan/object-roles.ts';
 import { carryOutRollback, isRefusal, planRollback } from './plan/rollback-plan.ts';
@@ -102,12 +100,13 @@ async function recordRefusal(
   );
 }
 
-/** Rolls back an application that has no deployer, with the permissions of the user. */
+/** Rolls back an application that has no deployer, with those permissions of the user that an editor has too. */
 export async function restoreRelease(
-  access: AppAccess,
+  own: AppAccess,
   application: Application,
   { target, wait }: { target: Release; wait?: Wait | undefined },
 ): Promise<void> {
+  const { access, excludes } = await editorLimit(own, application);
   const wanted = await desiredOfRelease(access, application, target.number);
   const objects = wanted.map(({ object }) => object);
   const left = appliedRelease(application.status);
@@ -115,7 +114,7 @@ export async function restoreRelease(
     left && (await readRelease(access, application, left.number).catch(undefinedIfNotFound));
   const warnings: string[] = [];
   const whyKept = async (one: DesiredObject): Promise<string | undefined> => {
-    if (await isWithinEditorsReach(access, application, one)) return undefined;
+    if (!(await excludes(one))) return undefined;
     const reason = 'the role edit may not restore it; apply its earlier file';
     warnings.push(`${shownMember(memberOf(one.object))} kept: ${reason}`);
     return reason;
@@ -150,18 +149,4 @@ export async function restoreRelease(
     throw new ApiError('Conflict', `the rollback to ${releaseName(target)} failed: ${messageOf(error)}`);
   }
   await setOutcome(access, release, { phase: wait ? 'Succeeded' : 'Applied', objects });
-}
-
-/** An editor can rewrite the Secret of a release, and must not gain the permissions of the user who rolls back. */
-async function isWithinEditorsReach(
-  { client }: AppAccess,
-  application: Application,
-  { resource, object }: DesiredObject,
-): Promise<boolean> {
-  if (!isEditable(memberOf(object), application)) return false;
-  const { annotations = {} } = object.metadata;
-  const grants = [hostAccessAnnotation, hostPortsAnnotation].filter((key) => annotations[key] !== undefined);
-  if (grants.length === 0) return true;
-  const live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);
-  return grants.every((key) => live?.metadata.annotations?.[key] === annotations[key]);
 }

@@ -287,6 +287,7 @@ function nodeRules(name: string): readonly Rule[] {
 export function rulesFor(user: User): readonly Rule[] {
   if (isAdmin(user)) return everything;
   if (!user.groups.includes(groupNames.authenticated)) return [];
+  if (user.limit) return commonRules;
   const node = nodeNameOf(user);
   if (node !== undefined) return [...commonRules, ...nodeRules(node)];
   if (user.groups.includes(bootstrapGroup)) return [...commonRules, bootstrapRule];
@@ -312,8 +313,14 @@ export const commonPaths: readonly string[] = [
 ];
 
 export function authorize(attributes: RequestAttributes, grants?: Pick<Grants, 'of'>): Decision {
+  const { limit } = attributes.user;
+  const ofCaller = limit && authorize({ ...attributes, user: limit.caller }, grants);
+  if (ofCaller && !ofCaller.allowed) return ofCaller;
   const decision = 'path' in attributes ? authorizePath(attributes) : authorizeResource(attributes);
-  return decision.allowed || !grants || !isGranted(attributes, grants) ? decision : { allowed: true };
+  if (decision.allowed || (grants && isGranted(attributes, grants))) return { allowed: true };
+  return limit
+    ? { allowed: false, reason: `the request is limited to the role edit in namespace "${limit.namespace}"` }
+    : decision;
 }
 
 /**

@@ -35,7 +35,8 @@ export class Grants {
    * They include the rules that the task of a build has without a binding.
    */
   of(user: User, namespace?: string): PolicyRule[] {
-    const { name, groups } = user;
+    const { name, groups, limit } = user;
+    if (limit) return namespace === limit.namespace ? this.#ofEditor(limit) : [];
     const everywhere = this.#cache.kind(names.ClusterRoleBinding).fact(bindingsBySubject);
     const inNamespaces = this.#cache.kind(names.RoleBinding).fact(bindingsBySubject);
     const subjects = [`User ${name}`, ...groups.map((group) => `Group ${group}`)];
@@ -49,6 +50,20 @@ export class Grants {
         bindings.push(...(inNamespaces.get(within(subject, parent)) ?? []));
     const bound = bindings.flatMap((binding) => this.rulesOf(binding) ?? []);
     return namespace === undefined ? bound : bound.concat(builderRules(this.#cache, user, namespace));
+  }
+
+  /**
+   * No default role may `use` a queue or a priority class, so administrators grant that to editors separately. Such a
+   * grant stays, but not one through a rule that allows everything.
+   */
+  #ofEditor({ namespace, caller }: NonNullable<User['limit']>): PolicyRule[] {
+    const uses = this.of(caller, namespace).filter(
+      ({ verbs, resources }) => verbs.includes('use') || (verbs.includes('*') && !resources?.includes('*')),
+    );
+    return [
+      ...(this.rulesOf({ role: { kind: 'ClusterRole', name: 'edit' }, namespace }) ?? []),
+      ...uses.map((rule) => ({ ...rule, verbs: ['use'] })),
+    ];
   }
 
   /**

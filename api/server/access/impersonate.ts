@@ -5,9 +5,12 @@
  */
 import { tryOrUndefined } from '../../../lib/errors.ts';
 import { ApiError } from '../../meta/api-error.ts';
+import { editorLimitHeader } from '../../meta/editor-limit.ts';
+import { dnsLabelError } from '../../meta/names.ts';
 import {
   anonymousUser,
   groupNames,
+  isAdmin,
   parseServiceAccountName,
   serviceAccountUser,
   type User,
@@ -28,7 +31,9 @@ export function actingUser(
   headers: Readonly<Record<string, string | undefined>>,
   grants: Pick<Grants, 'of'>,
 ): User {
-  const headerNames = Object.keys(headers).filter((name) => name.startsWith(prefix));
+  const headerNames = Object.keys(headers).filter(
+    (name) => name.startsWith(prefix) && name !== editorLimitHeader,
+  );
   if (headerNames.length === 0) return caller;
   const { 'impersonate-user': name, 'impersonate-group': groupList, 'impersonate-uid': uid } = headers;
   const other = headerNames.find((headerName) => !/^impersonate-(user|uid|group|extra-.+)$/.test(headerName));
@@ -65,6 +70,21 @@ export function actingUser(
     groups: [...new Set([...groups, ...implied])],
     ...(uid ? { uid } : {}),
     ...(Object.keys(extra).length > 0 ? { extra } : {}),
+  };
+}
+
+/** Limits the user to the role `edit` in one namespace, if the request asks for that. Throws ApiError BadRequest. */
+export function limitedUser(caller: User, headers: Readonly<Record<string, string | undefined>>): User {
+  const namespace = headers[editorLimitHeader];
+  if (namespace === undefined || caller.limit) return caller;
+  if (dnsLabelError(namespace))
+    throw new ApiError('BadRequest', 'the header Impersonate-Editor-Of must be the name of a namespace');
+  // The other groups stay, so that admission policies which restrict them still apply.
+  const groups = caller.groups.filter((each) => each !== groupNames.masters);
+  return {
+    ...caller,
+    groups: [...new Set([...groups, ...(isAdmin(caller) ? [groupNames.authenticated] : [])])],
+    limit: { namespace, caller },
   };
 }
 

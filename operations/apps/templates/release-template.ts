@@ -11,6 +11,7 @@ import { defaultsOf, findTemplate, readClusterDefaults } from './catalog.ts';
 import { readKeptValues, requireNoOtherData } from './kept-data.ts';
 import { isLess, resolveValues, type Values } from './parameters.ts';
 import { choosePasswords } from './passwords.ts';
+import { requireConfirmedValues } from './recorded-values.ts';
 import { renderTemplate } from './render-template.ts';
 import type { Template } from './template.ts';
 
@@ -112,6 +113,12 @@ export async function releaseTemplate(
     recorded,
     passwords,
   });
+  if (application) {
+    // The values that a rollback keeps are recorded ones too.
+    const given = request.restores ? [] : Object.keys(request.values);
+    const unconfirmed = Object.fromEntries(Object.entries(recorded).filter(([key]) => !given.includes(key)));
+    await requireConfirmedValues(access, application, { template, manifests, recorded: unconfirmed });
+  }
   const origin = {
     template: template.name,
     values: recorded,

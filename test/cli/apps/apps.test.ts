@@ -156,6 +156,7 @@ describe('a Compose project', () => {
     });
     await apply('', granted('shop:1', 'privileged'), quota);
     await apply('', granted('shop:2', 'hostPID'));
+    await line.gantry('delete resourcequota team');
     const { out } = await line.gantry('app rollback shop --no-wait');
     expect(out).toMatch(/resourcequota\/team kept: the role edit.*\njob\/api kept: the role edit/);
     expect(await imageOf(client, 'api')).toBe('shop:2');
