@@ -150,6 +150,13 @@ describe('a build in the cluster', needs(root, program('buildah'), program('busy
     await admin.delete(Task, metadata);
   });
 
+  // Public case 81
+  it('names the limit on user IDs when a step exceeds it', async () => {
+    const dockerfile = `${start}RUN touch /f && chown 65535:65535 /f\nRUN chown 100001:100001 /f`;
+    const { stderr } = await gantry(...buildArgs('owner', dockerfile));
+    expect(stderr).toMatch(/line 5 of the Dockerfile.*has only the user and group IDs 0 to 65535/);
+  });
+
   it('gives the same digest again, also beside another build', async () => {
     const [again, other] = await Promise.all([
       build('shop', app),

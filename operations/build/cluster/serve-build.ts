@@ -30,6 +30,7 @@ import {
   protocolVersion,
   readFrames,
 } from './builder-protocol.ts';
+import { IdLimit } from './id-limit.ts';
 import { nodeImages } from './node-images.ts';
 import { runtimeScript } from './run-cas.ts';
 
@@ -85,6 +86,7 @@ export async function serveBuild({ input, env, report, stop }: BuilderProcess): 
   }));
   for (const [index, { file }] of secrets.entries())
     await writeFile(file, order.secrets[index]!.base64, { encoding: 'base64', mode: 0o600 });
+  const ids = new IdLimit();
   const request = {
     ...order.settings,
     ...runner,
@@ -94,7 +96,10 @@ export async function serveBuild({ input, env, report, stop }: BuilderProcess): 
     namespace: config.namespace,
     secrets,
     withNodeImage: nodeImages(baseImageSocket, signal),
-    onOutput: (line: string) => report({ type: 'output', line }),
+    onOutput(line: string): void {
+      ids.note(line);
+      report({ type: 'output', line });
+    },
     receiveContext(sources: readonly string[], directory: string): Promise<void> {
       report({ type: 'sources', sources });
       return unpack(nextFrame, directory);
@@ -103,6 +108,8 @@ export async function serveBuild({ input, env, report, stop }: BuilderProcess): 
   if (env[proxyProblemVariable]) request.onOutput(`Warning: ${env[proxyProblemVariable]}`);
   try {
     return await buildAndPush(request, { dockerfile: order.dockerfile, ignoreRules: [] });
+  } catch (error) {
+    throw ids.explain(error);
   } finally {
     // An interrupted buildah leaves its containers, whose layers would stay in the cache.
     if (signal.aborted)
