@@ -56,6 +56,7 @@ import { type Capacities, InFlightLimits } from './http/overload.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
 import { ImageVerifier } from './images/image-verifier.ts';
 import { ReplicaRepair } from './images/replica-repair.ts';
+import { imageRetention } from './images/retention.ts';
 import { Journal } from './journal/journal.ts';
 import { MeasurementRecorder } from './journal/measurements.ts';
 import { Metrics } from './metrics.ts';
@@ -182,6 +183,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   const quotaStatus = new QuotaStatus(backend);
   const unusedUploads = new UnusedUploads(backend);
   const imageReplicas = new ReplicaRepair(backend);
+  const expiredImages = imageRetention(backend);
   const orphanedEvents = eventTrimmer(backend);
   const measurements = new MeasurementRecorder(backend);
   let closing = false;
@@ -239,6 +241,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       quotaStatus.start();
       unusedUploads.start();
       imageReplicas.start();
+      expiredImages.start();
       orphanedEvents.start();
       backend.history.start();
       backend.journal.start();
@@ -285,6 +288,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
           quotaStatus,
           unusedUploads,
           imageReplicas,
+          expiredImages,
           orphanedEvents,
           backend.history,
           backend.secretKeys,

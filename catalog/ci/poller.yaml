@@ -2,6 +2,7 @@ apiVersion: gantry.dev/v1
 kind: Job
 metadata:
   name: ${{ name }}
+  annotations: {gantry.dev/commit-images: "${{ parameters.publish }}"}
 spec:
   type: Service
   update: {follow: settings}

@@ -8,6 +8,8 @@
  * Invariant: a collection reads the versions to keep while it holds the namespace's lock. A push waits for that lock
  * after it has recorded its version, and then checks its data.
  */
+
+import { minAgeMs } from '../../kinds/images/image-retention.ts';
 import { registryFiles, revisionPath, storageName } from '../../kinds/images/registry-names.ts';
 import type { StoredImage } from '../../kinds/images/stored-image.ts';
 import { names } from '../../kinds/names.ts';
@@ -43,10 +45,23 @@ echo "bytes $(size)"`;
  * Collects one namespace's garbage. Another namespace may link a blob at any moment, so the script moves each
  * unlinked blob away, checks for links again, and moves linked blobs back. A push that links a blob after that
  * check finds it missing, and fails before its version is recorded.
+ *
+ * Further arguments name the only repositories to collect. The script then also spares what a running push has
+ * stored, which is the uploads and the recent links.
  */
 export const collectScript = `${prelude}
 filter() { grep "$@" || [ $? = 1 ]; }
-remove_links() { tee -a $work/unlinked | { xargs -r rm -rf || true; }; }
+shift
+if [ $# = 0 ]; then
+  repositories=(./"$own"*)
+  settled() { cat; }
+  tidy() { "$@" || true; }
+else
+  repositories=("\${@/#/./}")
+  settled() { xargs -r sh -c 'find "$@" -maxdepth 0 -mmin +${minAgeMs / 60_000 - 1} || true' sh; }
+  tidy() { :; }
+fi
+remove_links() { settled | tee -a $work/unlinked | { xargs -r rm -rf || true; }; }
 exec 9>$lock
 flock -w 60 9
 work=$lock.work
@@ -57,16 +72,17 @@ echo ready
 timeout 60 sed '/^end$/q' >$work/keep
 grep -qx end $work/keep
 before=$(size)
-rm -rf ./"$own"*/_uploads || true
-lines ./"$own"*/_manifests/revisions/sha256/* | filter -vxFf $work/keep | remove_links
-for repository in ./"$own"*; do
+: >$work/unlinked
+for repository in "\${repositories[@]}"; do
+  tidy rm -rf "$repository"/_uploads
+  lines "$repository"/_manifests/revisions/sha256/* | filter -vxFf $work/keep | remove_links
   lines "$repository"/_layers/sha256/* >$work/layers
   sed 's|.*/||' $work/layers >$work/digests
   lines "$repository"/_manifests/revisions/sha256/* | as_blobs |
     while read -r blob; do [ ! -f "$blob/data" ] || cat "$blob/data"; done |
     filter -aoFf $work/digests | sort -u >$work/used
   filter -vFf $work/used $work/layers | remove_links
-  find "$repository" -type d -empty -delete || true
+  tidy find "$repository" -type d -empty -delete
 done
 links '' | as_blobs >$work/linked
 as_blobs <$work/unlinked | comm -23 - $work/linked | { xargs -r mv -t $trash || true; }
@@ -96,7 +112,23 @@ export function measureSpace(owner: SpaceOwner): Promise<number> {
 const collecting = new Set<string>();
 
 /** Removes what no StoredImage of the namespace lists, and returns the bytes freed. Throws ApiError. */
-export async function freeSpace(owner: SpaceOwner): Promise<number> {
+export function freeSpace(owner: SpaceOwner): Promise<number> {
+  return collect(owner, {});
+}
+
+/** Like `freeSpace`, but only for the StoredImages with these names, and without disturbing a push. */
+export function freeExpiredSpace(
+  owner: SpaceOwner,
+  images: readonly string[],
+  signal: AbortSignal,
+): Promise<number> {
+  return collect(owner, { args: images.map((name) => storageName(owner.namespaceUid, name)), signal });
+}
+
+async function collect(
+  owner: SpaceOwner,
+  options: { args?: string[]; signal?: AbortSignal },
+): Promise<number> {
   const { backend, namespace, namespaceUid } = owner;
   const input = async (): Promise<string[]> => {
     await backend.cache.waitUntilCurrent();
@@ -114,7 +146,9 @@ export async function freeSpace(owner: SpaceOwner): Promise<number> {
       `the images of the namespace "${namespace}" are already being pruned; try again later`,
     );
   collecting.add(namespaceUid);
-  return run(owner, { script: collectScript, input }).finally(() => collecting.delete(namespaceUid));
+  return run(owner, { ...options, script: collectScript, input }).finally(() =>
+    collecting.delete(namespaceUid),
+  );
 }
 
 /** Removes the data that an unfinished upload has stored. `id` must be one non-empty path segment. */

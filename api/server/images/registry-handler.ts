@@ -64,6 +64,7 @@ import {
 } from './registry-protocol.ts';
 import { hasSeveral, isMember, replicasOf } from './registry-replicas.ts';
 import { type CopyTarget, copyParts, copyPushedVersion, markReplicated } from './replica-copies.ts';
+import { mayBeCollected } from './retention.ts';
 
 interface RegistryCall extends AuthenticatedRequest, RegistryPath {
   backend: Backend;
@@ -257,7 +258,7 @@ async function requireUncollected(
 ): Promise<void> {
   const paths = [`manifests/${digest}`];
   // A namespace's garbage collection runs concurrently with pushes, so it may have removed layers of this manifest.
-  if (hasImageQuota(call)) {
+  if (mayBeCollected(call)) {
     await waitForCollection(call);
     paths.push(...new Set(manifest.blobs.map((blob) => `blobs/${blob}`)));
   }

@@ -19,6 +19,8 @@ export interface RegistryScript {
   args: readonly string[];
   /** Returns the lines for the script's standard input. Called once the script has printed `ready`. */
   input?: () => Promise<string[]>;
+  /** Ends the wait for the script. */
+  signal?: AbortSignal;
 }
 
 /** What a script printed until it ended or timed out. */
@@ -34,7 +36,7 @@ const timeoutMs = 300_000;
  * ServiceUnavailable if there is no such replica.
  */
 export function runInRegistry(backend: Backend, script: RegistryScript): Promise<ScriptResult[]> {
-  const { signal } = new AbortController();
+  const { signal = new AbortController().signal } = script;
   return whenReachable(backend, { signal, waitMs: registryWaitMs.user }, async () => {
     const running = runningReplicas(backend);
     const responsive = running.filter((replica) => !hasJustFailed(backend, replica));

@@ -34,17 +34,18 @@ import {
   surplusReplica,
 } from './decide-replicas.ts';
 import { servedKind } from './image-records.ts';
-import { hasImageQuota } from './limited-upload.ts';
 import { waitForCollection } from './namespace-space.ts';
 import { UnreachableRegistryError } from './registry-connection.ts';
 import { ensureRegistry, wantedCopies } from './registry-job.ts';
 import { hasSeveral, hasSpareNode, keyOfReplica, type Replica, replicasOf } from './registry-replicas.ts';
 import { runInReplica } from './registry-script.ts';
 import { copyVersion, markReplicated } from './replica-copies.ts';
+import { mayBeCollected } from './retention.ts';
 
 interface Version extends ListedVersion {
   namespace: string;
   namespaceUid: string;
+  repository: string;
   root: string;
   digest: string;
 }
@@ -142,7 +143,7 @@ export class ReplicaRepair {
         const target = { backend, root: version.root, replica, signal };
         await copyVersion(target, version.digest);
         // The garbage collection of a namespace runs concurrently, and may have removed a layer before its manifest came.
-        if (hasImageQuota({ ...version, backend })) {
+        if (mayBeCollected({ ...version, backend })) {
           await waitForCollection({ ...version, backend });
           await copyVersion(target, version.digest);
         }
@@ -225,6 +226,7 @@ function versionsIn({ cache }: Backend, { metadata, repository, versions }: Stor
   return versions.map(({ digest, tags: [tag] = [] }) => ({
     namespace,
     namespaceUid,
+    repository,
     digest,
     root: `${registryRoot}/${storageName(namespaceUid, name)}`,
     path: revisionPath(namespaceUid, name, digest),

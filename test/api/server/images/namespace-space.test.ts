@@ -1,6 +1,6 @@
 /** Runs the collection of one namespace with the real Bash, on a directory laid out as docker-registry's. */
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -36,10 +36,10 @@ function setUp() {
   const keep = `${revisionPath('own', 'app', `sha256:${hexOf(manifest)}`)}\n`;
 
   /** `afterMove` is a command that runs when the script has moved the unused blobs away. */
-  const collect = ({ afterMove = ':', input = `${keep}end\n` } = {}) => {
+  const collect = ({ afterMove = ':', input = `${keep}end\n`, only = [] as string[] } = {}) => {
     const hooked = script.replace('mv -t $trash || true; }', (move) => `${move}; ${afterMove}`);
     expect(hooked).not.toBe(script);
-    return execa('bash', ['--norc', '-euo', 'pipefail', '-c', hooked, 'bash', 'own.'], {
+    return execa('bash', ['--norc', '-euo', 'pipefail', '-c', hooked, 'bash', 'own.', ...only], {
       input,
       reject: false,
     });
@@ -47,7 +47,7 @@ function setUp() {
   const stored = (): string[] =>
     [manifest, 'kept', 'garbage', 'shared'].filter((content) => existsSync(join(blobPath(content), 'data')));
   const linkElsewhere = `mkdir -p ${linkPath('other.app', 'shared')}`;
-  return { collect, stored, keep, linkElsewhere };
+  return { collect, stored, keep, linkElsewhere, linkPath };
 }
 
 it('keeps a blob that another namespace links during the collection', async () => {
@@ -68,4 +68,15 @@ it('removes nothing if the API server dies before it has listed all versions to 
   const { collect, stored, keep } = setUp();
   expect((await collect({ input: keep })).stdout).not.toContain('bytes');
   expect(stored()).toEqual([manifest, 'kept', 'garbage', 'shared']);
+});
+
+it('a collection after the retention rule spares other repositories, and what a running push has stored', async () => {
+  const { collect, stored, linkPath } = setUp();
+  const upload = join(linkPath('own.app', 'kept'), '../../../_uploads/1');
+  for (const directory of [upload, linkPath('own.app2', 'other')]) mkdirSync(directory, { recursive: true });
+  const old = [manifest, 'kept', 'garbage'].map((content) => linkPath('own.app', content));
+  for (const path of [...old, linkPath('own.app2', 'other')]) utimesSync(path, 0, 0);
+  expect((await collect({ only: ['own.app', 'own.gone'] })).stdout).toMatch(/^bytes [1-9]\d*$/m);
+  expect(stored()).toEqual([manifest, 'kept', 'shared']);
+  expect([upload, linkPath('own.app2', 'other')].map(existsSync)).toEqual([true, true]);
 });
