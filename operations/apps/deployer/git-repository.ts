@@ -1,7 +1,7 @@
 /** Reads a remote Git repository with the real git, and checks out one commit at a time. */
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { GitSource } from '../../../api/kinds/applications/application-shapes.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
@@ -26,6 +26,8 @@ export interface Commit {
 
 const listTimeoutMs = 60_000;
 const localRef = 'refs/gantry/head';
+/** A clone keeps the objects of each commit that it has fetched, so it is replaced after this many. */
+const checkoutsPerClone = 10;
 
 /** A full name means only that ref, because a branch can be named `refs/tags/v1`. */
 function fullNamesOf(ref: string): string[] {
@@ -33,16 +35,23 @@ function fullNamesOf(ref: string): string[] {
 }
 
 export class GitRepository {
-  /** The root of the checkout. The repository itself is elsewhere, so that no build context contains it. */
+  /** The root of the checkout. It has no `.git`, so that a build context depends only on the commit's files. */
   readonly directory: string;
   readonly #home: string;
   readonly #env: ToolContext['env'];
+  /** The variables that tell git where the repository and the checkout are. */
+  readonly #places: Readonly<Record<string, string>>;
+  /** The number of complete checkouts from the current clone. */
+  #checkouts = 0;
+  /** The contents of the submodules' `.git` files, by path. They exist only during a checkout. */
+  readonly #submoduleLinks = new Map<string, string>();
 
   /** `home` is a directory that only this object uses. */
   constructor(home: string, env: ToolContext['env']) {
-    this.directory = join(home, 'source');
+    this.directory = join(home, 'clone/source');
     this.#home = home;
     this.#env = env;
+    this.#places = { GIT_DIR: join(home, 'clone/.git'), GIT_WORK_TREE: this.directory };
   }
 
   /** Throws ApiError if the server does not answer, or does not have exactly one such branch or tag. */
@@ -77,34 +86,42 @@ export class GitRepository {
 
   /** Checks out the newest commit of the ref with its submodules, and removes all other files. */
   async checkOut(access: AppAccess, source: GitSource, ref: string): Promise<Commit> {
-    const tool = await this.#remoteTool(access, source);
+    const remote = await this.#remoteTool(access, source);
+    const tool = { ...remote, env: { ...remote.env, ...this.#places } };
     const git = async (...args: string[]): Promise<string> => (await runTool(tool, ['git', ...args])).stdout;
-    await mkdir(this.directory, { recursive: true });
-    try {
-      if (!existsSync(join(this.directory, '.git')))
-        await git('init', '--quiet', `--separate-git-dir=${join(this.#home, 'git')}`);
-      await git('config', 'remote.origin.url', source.url);
-      await git(
-        'fetch',
-        '--quiet',
-        '--depth=1',
-        '--no-tags',
-        '--no-recurse-submodules',
-        'origin',
-        `+${ref}:${localRef}`,
-      );
-      await git('checkout', '--quiet', '--force', '--detach', localRef);
-      await git('clean', '--quiet', '-ffdx');
-      if (existsSync(join(this.directory, '.gitmodules'))) {
-        await git('submodule', '--quiet', 'sync', '--recursive');
-        await git('submodule', '--quiet', 'update', '--init', '--recursive', '--force');
-      }
-    } catch (error) {
-      // A git that was killed leaves lock files, so start afresh next time.
-      for (const name of ['source/.git', 'git'])
-        await rm(join(this.#home, name), { recursive: true, force: true });
-      throw error;
+    const earlier = this.#checkouts % checkoutsPerClone;
+    // A git that was killed leaves lock files, so a checkout that fails is followed by a new clone.
+    this.#checkouts = 0;
+    if (earlier === 0) {
+      await this.#clear();
+      await git('init', '--quiet', '--template=');
     }
+    for (const [path, text] of this.#submoduleLinks) await writeFile(path, text);
+    this.#submoduleLinks.clear();
+    await git('config', 'remote.origin.url', source.url);
+    await git(
+      'fetch',
+      '--quiet',
+      '--depth=1',
+      '--no-tags',
+      '--no-recurse-submodules',
+      '--no-auto-gc',
+      'origin',
+      `+${ref}:${localRef}`,
+    );
+    await git('checkout', '--quiet', '--force', '--detach', localRef);
+    await git('clean', '--quiet', '-ffdx');
+    if (existsSync(join(this.directory, '.gitmodules'))) {
+      await git('submodule', '--quiet', 'sync', '--recursive');
+      await git('submodule', '--quiet', 'update', '--init', '--recursive', '--force');
+      const folders = await git('submodule', '--quiet', 'foreach', '--recursive', 'printf "%s\\0" "$PWD"');
+      for (const folder of folders.split('\0').slice(0, -1)) {
+        const path = join(folder, '.git');
+        this.#submoduleLinks.set(path, await readFile(path, 'utf8'));
+        await rm(path);
+      }
+    }
+    this.#checkouts = earlier + 1;
     const [commit = '', author = '', subject = ''] = (await git('log', '-1', '--format=%H%n%an%n%s')).split(
       '\n',
     );
@@ -113,9 +130,19 @@ export class GitRepository {
 
   /** Returns the files of the checkout that match a pathspec of git. */
   async files(signal: AbortSignal, pathspec: string): Promise<string[]> {
-    const tool = { directory: this.directory, env: this.#env, signal };
+    const tool = { directory: this.directory, env: { ...this.#env, ...this.#places }, signal };
     const { stdout } = await runTool(tool, ['git', 'ls-files', '-z', '--', pathspec]);
     return stdout.split('\0').filter((file) => file !== '');
+  }
+
+  /** Deletes the clone, the checkout and the charts that Helm has downloaded. The process may be in `directory`. */
+  async #clear(): Promise<void> {
+    this.#submoduleLinks.clear();
+    await mkdir(this.directory, { recursive: true });
+    const files = (await readdir(this.directory)).map((name) => join('clone/source', name));
+    // An earlier release kept the clone in `git` and `source`.
+    for (const name of [...files, 'clone/.git', 'git', 'source', '.cache/helm'])
+      await rm(join(this.#home, name), { recursive: true, force: true });
   }
 
   /** Passes the credentials in variables and private files, so that no command line or message has them. */
