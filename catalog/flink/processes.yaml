@@ -17,6 +17,8 @@ items:
         spec:
           <<: &task
             hostNetwork: false
+            # Flink's scripts and probes leave orphans, which Java would not reap as process 1.
+            shareProcessNamespace: true
             securityContext:
               runAsNonRoot: true
               runAsUser: 9999

@@ -56,6 +56,8 @@ spec:
       labels: {mariadb: "${{ name }}"}
     spec:
       hostNetwork: false
+      # A probe that times out leaves orphans, which the server would not reap as process 1.
+      shareProcessNamespace: true
       terminationGracePeriodSeconds: 120
       securityContext:
         runAsNonRoot: true

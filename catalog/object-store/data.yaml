@@ -26,6 +26,8 @@ spec:
       annotations: {kubectl.kubernetes.io/default-container: s3}
     spec:
       hostNetwork: false
+      # A probe that times out leaves orphans, which the server would not reap as process 1.
+      shareProcessNamespace: true
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000

@@ -12,6 +12,7 @@ import { builderCommand } from '../../api/kinds/images/builder-task.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { shellQuoted } from '../../lib/shell-quote.ts';
 import { isPlainProcess, type Start, type StartHook } from './hook.ts';
+import { initCommand } from './init-process.ts';
 import { nodeRuntime } from './node-runtime.ts';
 
 const fetchName = 'gantry-fetch';
@@ -42,7 +43,7 @@ export const fetchHook: StartHook = async (start) => {
       message: `cannot run the container's command: Gantry's helper program ${name} is not available on this node`,
     };
   const words = spec.args?.slice(1) ?? [];
-  spec.args = [...(await mountProgram(start, programs, program)), ...words];
+  spec.args = [...initCommand(start), ...(await mountProgram(start, programs, program)), ...words];
   if (isPlainProcess(start) || name !== fetchName || !words.includes('--cache')) return undefined;
   const cache = await node.fetchCaches?.open(record.task).catch((error: unknown) => {
     const message = `the node's download cache is unavailable, so ${fetchName} downloads the task's files without caching them: ${messageOf(error)}`;
