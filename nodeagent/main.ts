@@ -71,6 +71,7 @@ const programs = {
   node: process.execPath,
   directory: fileURLToPath(new URL('..', import.meta.url)),
   engines: ownEngines,
+  searchPath: process.env['PATH'] ?? '',
 };
 
 async function main(): Promise<void> {
@@ -83,7 +84,7 @@ async function main(): Promise<void> {
   const userAgent = 'gantry-node';
   const client = connect(config, { userAgent, openTransport: multiplexed });
   const leaseClient = connect(config, { userAgent, maxConnections: 1, openTransport: multiplexed });
-  const searchPath = process.env['PATH'] ?? '';
+  const { searchPath } = programs;
   const parts = await createComponents({ flags, config, client, serving, logger, programs, searchPath });
   const { agent, images, server, shutdown, loops, registration, events } = parts;
   const { network, facts } = parts.setup;

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import { enginePath, enginesIn, ownEngines, withEngines } from '../../lib/engines.ts';
+import { findProgram } from '../../lib/find-program.ts';
 import { isOlder } from '../../lib/versions.ts';
 import { runCommand, toolEnvironment, tryCommand } from '../../nodeagent/command.ts';
 import {
@@ -11,7 +12,6 @@ import {
   cniVersion,
   findCniPlugin,
 } from '../../nodeagent/network/cni-plugins.ts';
-import { findProgram } from '../host/find-program.ts';
 import { packagesScript } from '../host/system-packages.ts';
 import { packagesOf } from '../install/machine-components.ts';
 import { usesSystemd } from '../install/start-supervisor.ts';

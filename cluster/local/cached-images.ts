@@ -4,11 +4,11 @@
  */
 
 import { realpath, rm } from 'node:fs/promises';
+import { findProgram } from '../../lib/find-program.ts';
 import { buildBusyboxImage } from '../../nodeagent/images/archives/busybox-image.ts';
 import { loadImage } from '../../nodeagent/images/archives/image-load.ts';
 import { findImage } from '../../nodeagent/images/image-store.ts';
 import { sharedLibrariesOf } from '../../nodeagent/shared-libraries.ts';
-import { findProgram } from '../host/find-program.ts';
 import type { ClusterHome } from './cluster-home.ts';
 
 export async function prepareImages(home: ClusterHome): Promise<void> {

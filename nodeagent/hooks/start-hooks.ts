@@ -16,6 +16,7 @@ import { builderHook } from './builder.ts';
 import { cgroupHook } from './cgroup.ts';
 import { copyVolumesHook } from './copy-volumes.ts';
 import { cpusHook } from './cpus.ts';
+import { deployerToolsHook } from './deployer-tools.ts';
 import { devicesHook } from './devices.ts';
 import { enginesHook } from './engines.ts';
 import { environmentHook } from './environment.ts';
@@ -87,6 +88,7 @@ export const startHooks: readonly StartHook[] = [
   keptFilesHook,
   sharedDirectoriesHook,
   enginesHook,
+  deployerToolsHook,
   trustedCasHook,
   baseImagesHook,
   fetchHook,

@@ -33,6 +33,8 @@ export interface AgentPrograms {
   directory: string;
   /** The directory of the build's engines (lib/engines.ts), if it has any. */
   engines?: string | undefined;
+  /** The agent's own PATH, which may have programs that the system's directories lack. */
+  searchPath?: string;
 }
 
 /** The agent's proxy and CA variables, and which tasks get the proxy. */

@@ -3,8 +3,8 @@
  * ordinary sockets on the machine for them (design 0124). The machine itself forwards nothing.
  */
 import { accessSync, constants, existsSync } from 'node:fs';
+import { findProgram } from '../../../lib/find-program.ts';
 import type { Component } from '../../component.ts';
-import { findProgram } from '../../host/find-program.ts';
 import type { ClusterHome, ClusterRecord, Gateway } from '../cluster-home.ts';
 import { type Bridge, ensureNamespace, ipBatch, linksOf, namespacePath, type Place } from '../network.ts';
 

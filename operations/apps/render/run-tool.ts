@@ -36,12 +36,16 @@ export async function runTool(
   const result = await child;
   signal.throwIfAborted();
   if (!result.failed && !stoppedBy()) return result;
-  if (result.code === 'ENOENT')
-    throw new ApiError(
-      'NotFound',
-      `the deployer's node has no ${program}; Gantry's release brings it, and otherwise install it in /usr/local/bin of every node`,
-    );
+  if (result.code === 'ENOENT') throw new ApiError('NotFound', missingProgram(program));
   const output = result.stderr.trim().split('\n').slice(-errorLines).join('\n');
   const problem = stoppedBy() ? `no result after ${timeoutMs / 1000} s` : output || result.shortMessage;
   throw new ApiError('BadRequest', `${program} ${args[0]}: ${problem}`);
+}
+
+function missingProgram(program: string): string {
+  const command =
+    program === 'git'
+      ? 'sudo apt-get install git'
+      : `micromamba install -c conda-forge ${program === 'helm' ? 'kubernetes-helm' : program}`;
+  return `the deployer's node has no ${program}; install it, such as with '${command}', and link it into /usr/local/bin of every node, or have it on the PATH of 'gantry up' or the node agent`;
 }

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { findProgram } from '../../../cluster/host/find-program.ts';
 import { installPackages, packagesScript } from '../../../cluster/host/system-packages.ts';
+import { findProgram } from '../../../lib/find-program.ts';
 import { cniDirectories } from '../../../nodeagent/network/cni-plugins.ts';
 
 it('installPackages runs the install script only if packages are needed', async () => {

@@ -1,11 +1,9 @@
 /** Applications on a real cluster, from a real Git server: a Compose project with a build, and a Helm chart. */
 import { createHmac } from 'node:crypto';
-import { readFileSync, realpathSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { request } from 'node:http';
-import { dirname } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Application, ConfigMap, Job, Node, Secret, Task } from '../../../api/kinds/resources.ts';
-import { systemPath } from '../../../lib/engines.ts';
+import type { Application, ConfigMap, Job, Node, Secret } from '../../../api/kinds/resources.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { GitServer } from '../../kit/git-server.ts';
 import { needs, program, root } from '../../kit/prerequisites.ts';
@@ -13,17 +11,12 @@ import { pathOf } from '../../kit/program-root.ts';
 import type { LocalCluster } from '../local-cluster.ts';
 import { TestNamespace } from './test-namespace.ts';
 
-/** The nodes must mount this directory. */
-export const findHelmDirectory = async (): Promise<string> => dirname(realpathSync(await pathOf('helm')));
-
 export function applicationsSuite(cluster: LocalCluster): void {
   describe.concurrent('an application', needs(root, program('buildah'), program('helm')), () => {
     let server: GitServer;
-    let helmDirectory = '';
     let address = '';
 
     beforeAll(async () => {
-      helmDirectory = await findHelmDirectory();
       server = await GitServer.start(cluster.record.bridge!.address);
       address = (await cluster.json<Node>('get', 'node', 'n1')).status.addresses![0]!.address;
     });
@@ -205,12 +198,6 @@ spec:
         '--set=colour=a,b',
         '--no-wait',
       );
-      await team.waitFor('job/shop-deployer', 'create');
-      await team.output('set', 'env', 'job/shop-deployer', `PATH=${helmDirectory}:${systemPath}`);
-      await eventually('only the changed deployer is left', async () => {
-        const tasks = await team.list<Task>('tasks', '-l', 'gantry.dev/job=shop-deployer');
-        return tasks.length > 0 && tasks.every(({ spec }) => JSON.stringify(spec).includes(helmDirectory));
-      });
       await team.output('app', 'sync', 'shop');
       const settings = async () => (await team.get<ConfigMap>('configmap', 'shop')).data;
       const { token } = (await settings())!;

@@ -1,16 +1,14 @@
 // @module-tag ci
 /** Applications and releases on a cluster with one node. */
 import { afterAll, beforeAll, expect } from 'vitest';
-import { program } from '../../kit/prerequisites.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { suiteOn } from '../shared-cluster.ts';
-import { applicationsSuite, findHelmDirectory } from './applications.suite.ts';
+import { applicationsSuite } from './applications.suite.ts';
 import { releasesSuite } from './releases.suite.ts';
 
 const cluster = new LocalCluster('delivery');
 beforeAll(async () => {
-  const mounts = program('helm').isMet ? ['--mount', await findHelmDirectory()] : [];
-  await cluster.up('--nodes', '1', '--agent-flag', 'task-cidr=auto', ...mounts);
+  await cluster.up('--nodes', '1', '--agent-flag', 'task-cidr=auto');
 });
 afterAll(async () => {
   await cluster.remove();

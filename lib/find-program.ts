@@ -1,13 +1,13 @@
 /** Finds an installed program. */
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { toolEnvironment } from '../../nodeagent/command.ts';
+import { ownEngines, withEngines } from './engines.ts';
 
 /**
  * Returns the path of the program, or undefined if it is not installed. By default, this function searches the
- * engines and the system directories, which are the only ones that the node agent searches.
+ * engines and the system directories, where the node agent looks for its tools.
  */
-export function findProgram(name: string, path: string = toolEnvironment.PATH): string | undefined {
+export function findProgram(name: string, path: string = withEngines(ownEngines)): string | undefined {
   return path
     .split(delimiter)
     .filter((directory) => directory !== '')
