@@ -166,7 +166,10 @@ const previewShape = closedObject({
 const commitStatusShape = closedObject({
   ref: text('The name of the branch or tag.'),
   preview: flag('Whether the status is that of a preview.'),
-  commit: text('The ID of the Git commit.', { pattern: '^[0-9a-f]{40,64}$' }),
+  commit: text('The ID of the Git commit.', {
+    pattern: '^[0-9a-f]{40,64}$',
+    expected: 'the full ID of a commit',
+  }),
   state: oneOf(
     ['Pending', 'Succeeded', 'Failed', 'Superseded'],
     'Superseded: a newer commit, a rollback or the deletion of the branch came before the release ended.',
