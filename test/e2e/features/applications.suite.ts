@@ -8,6 +8,7 @@ import { eventually } from '../../kit/eventually.ts';
 import { GitServer } from '../../kit/git-server.ts';
 import { needs, program, root } from '../../kit/prerequisites.ts';
 import { pathOf } from '../../kit/program-root.ts';
+import { commandInProcess } from '../command-in-process.ts';
 import type { LocalCluster } from '../local-cluster.ts';
 import { TestNamespace } from './test-namespace.ts';
 
@@ -93,6 +94,20 @@ export function applicationsSuite(cluster: LocalCluster): void {
         'the preview answers',
         async () => (await send('try-three.shop.example')) === '200 three',
       );
+
+      // Public case 65
+      const preview = (await team.get<Application>('application', 'shop')).status.previews![0]!.namespace;
+      const page = async (from: string, to: string) => {
+        const wget = `/bin/busybox timeout 3 /bin/busybox wget -qO- web.${to}.svc.cluster.local`.split(' ');
+        const options = { env: cluster.environment, timeoutMs: 60_000 };
+        return (await commandInProcess(['exec', 'job/web', '-n', from, '--', ...wget], options)).stdout;
+      };
+      await eventually(
+        'production reaches its preview',
+        async () => (await page('shop', preview)) === 'three',
+      );
+      expect(await page(preview, 'shop')).toBe('');
+      await eventually('the preview reaches itself', async () => (await page(preview, preview)) === 'three');
 
       expect(await team.output('app', 'delete', 'shop')).toContain('job/web deleted');
       expect(await team.list<Job>('jobs')).toEqual([]);
