@@ -61,6 +61,15 @@ export async function installForLocalNodes(context: CommandContext, sets: readon
     await installPackages(packagesScript, sets);
 }
 
+/** Returns a warning if the programs for builds are missing. Only the deployer finds out whether it needs them. */
+export async function installForDeployer(context: CommandContext): Promise<string | undefined> {
+  await installForLocalNodes(context, ['git']);
+  return installForLocalNodes(context, ['build', 'registry']).then(
+    () => undefined,
+    () => 'Warning: without the packages for builds, the application cannot build images',
+  );
+}
+
 /** Empties the cache that a build would use now. */
 export async function pruneBuildCache(context: CommandContext): Promise<void> {
   const { io, signal } = context;

@@ -76,6 +76,28 @@ export interface PlanSummary {
   placements: { tasks: number; node?: string | undefined; note: string }[];
 }
 
+/** At most one of `password`, `sshKey` and `secretName` is set. */
+export interface GitRequest {
+  url: string;
+  ref?: string | undefined;
+  paths?: string[] | undefined;
+  /** As `NAME=VALUE`. */
+  values?: string[] | undefined;
+  /** The patterns of the branches that get a preview. */
+  previews?: string[] | undefined;
+  username?: string | undefined;
+  password?: string | undefined;
+  sshKey?: string | undefined;
+  knownHosts?: string | undefined;
+  /** An existing Secret with the credentials. */
+  secretName?: string | undefined;
+}
+
+/** Returns the name of the Secret that stores the `password` or `sshKey` of a GitRequest. */
+export function credentialsSecretName(application: string): string {
+  return `${application}-git-credentials`;
+}
+
 export interface ActionRequest {
   /** The name of the action, such as `restart`. */
   action: string;
@@ -95,6 +117,8 @@ export interface ActionRequest {
   template?: string;
   /** The YAML from which `create` makes an application, instead of a template. */
   manifests?: string;
+  /** The repository from which `create` makes an application, instead of a template. */
+  git?: GitRequest;
   /** The arguments of a template, as `NAME=VALUE`. */
   parameters?: string[];
 }

@@ -35,6 +35,8 @@ export interface ListQuery extends Selection {
   template?: string | undefined;
   /** Leaves out the Gantry Jobs that run the pods of Kubernetes workloads. */
   withoutBackingJobs?: boolean | undefined;
+  /** Leaves out the jobs that deploy applications. */
+  withoutDeployers?: boolean | undefined;
   /** Words that must all occur in a row or in its labels. */
   search?: string | undefined;
   state?: string | undefined;
@@ -83,6 +85,24 @@ export interface NodeSummary {
   state?: HealthState | undefined;
 }
 
+/** In millicores or bytes. */
+export interface UsedPart {
+  used: number;
+  capacity: number;
+  /** Unset for a sum over nodes. */
+  node?: string;
+}
+
+export interface NodeUsage {
+  nodes: number;
+  /** The number of nodes whose usage is known. Only these count in the amounts. */
+  reporting: number;
+  cpu?: UsedPart | undefined;
+  memory?: UsedPart | undefined;
+  /** The fullest disk. A sum would hide it, and count a disk twice if nodes share a machine. */
+  disk?: UsedPart | undefined;
+}
+
 export interface Views {
   list: { query: ListQuery; result: ListPage };
   /** `object` is unset while the object does not exist. */
@@ -92,6 +112,7 @@ export interface Views {
   /** The health of an application's objects by `memberKey`, for those whose health is known. */
   members: { query: { namespace: string; name: string }; result: Record<string, Health> };
   nodes: { query: Selection; result: NodeSummary[] };
+  usage: { query: object; result: NodeUsage };
   problems: {
     query: Pick<Selection, 'namespace'>;
     /** `warnings` tells which custom kinds could not be checked. */

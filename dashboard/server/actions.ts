@@ -36,6 +36,7 @@ import { submitWorkflow } from '../../operations/workflows/submit.ts';
 import type { ActionRequest } from '../protocol/http.ts';
 import { qualified } from '../protocol/kinds.ts';
 import { create, rollBack, sync } from './application-actions.ts';
+import type { DeployerSetup } from './create-from-git.ts';
 import type { KindCatalog } from './kind-catalog.ts';
 import { invalid } from './request-fields.ts';
 
@@ -45,7 +46,7 @@ export interface ActionObserver {
   onWarning: (line: string) => void;
 }
 
-export interface ActionContext extends ClusterAccess, ActionObserver {
+export interface ActionContext extends ClusterAccess, ActionObserver, DeployerSetup {
   kinds: KindCatalog;
   clock: Clock;
   /** Aborts when the dashboard server shuts down, but not when the user's browser disconnects. */

@@ -8,6 +8,7 @@ import { parseAssignments } from '../../operations/apps/templates/parameters.ts'
 import type { Located } from '../../operations/objects/object-source.ts';
 import type { ActionRequest } from '../protocol/http.ts';
 import { boundedManifests } from './bounded-manifests.ts';
+import { createFromGit, type DeployerSetup } from './create-from-git.ts';
 import { invalid } from './request-fields.ts';
 
 type Context = Omit<AppAccess, 'name'>;
@@ -15,15 +16,19 @@ type Context = Omit<AppAccess, 'name'>;
 /** A rollback continues after the browser disconnects, so its wait needs an end. */
 const rollbackTimeoutMs = 600_000;
 
-/** Writes the objects, and does not wait for them. */
+/** Waits neither for the objects, nor for a deployer. */
 export async function create(
-  context: Context,
+  context: Context & DeployerSetup,
   { key }: Located,
-  { target, template, parameters, manifests }: ActionRequest,
+  { target, template, parameters, manifests, git }: ActionRequest,
 ): Promise<string> {
   const access = { ...context, ...key, isSharedProcess: true };
-  if (manifests === undefined) {
-    if (template === undefined) throw invalid('template', 'is required unless manifests is set');
+  if (git) {
+    if ((template ?? parameters ?? manifests) !== undefined)
+      throw invalid('git', 'cannot be combined with a template, parameters or manifests');
+    await createFromGit(access, git);
+  } else if (manifests === undefined) {
+    if (template === undefined) throw invalid('template', 'is required unless git or manifests is set');
     const { createFromTemplate } = await import('../../operations/apps/templates/release-template.ts');
     await createFromTemplate(access, { template, values: parseAssignments(parameters) });
   } else {

@@ -1,6 +1,8 @@
 /** Parses and validates the request that a button of the dashboard sends. */
 
-import type { ActionRequest } from '../protocol/http.ts';
+import { dnsLabelError } from '../../api/meta/names.ts';
+import { isJsonObject } from '../../lib/json.ts';
+import type { ActionRequest, GitRequest } from '../protocol/http.ts';
 import {
   fieldsIn,
   invalid,
@@ -8,6 +10,7 @@ import {
   optionalFlag,
   optionalText,
   optionalTexts,
+  requiredText,
 } from './request-fields.ts';
 
 export const maxActionBytes = 64 * 1024;
@@ -23,6 +26,8 @@ export function readAction(text: string): ActionRequest {
     throw invalid('target', 'must have the form TYPE/NAME, such as job/web');
   if (namespace !== undefined && !isName(namespace))
     throw invalid('namespace', 'must be a valid namespace name');
+  const nameError = fields['git'] !== undefined && dnsLabelError(target.slice(target.indexOf('/') + 1));
+  if (nameError) throw invalid('metadata.name', nameError);
   return {
     action,
     target,
@@ -35,5 +40,23 @@ export function readAction(text: string): ActionRequest {
     template: optionalText(fields, 'template'),
     manifests: optionalText(fields, 'manifests'),
     parameters: optionalTexts(fields, 'parameters'),
+    git: fields['git'] === undefined ? undefined : readGit(fields['git']),
+  };
+}
+
+function readGit(git: unknown): GitRequest {
+  if (!isJsonObject(git)) throw invalid('git', 'must be an object');
+  const fields = Object.fromEntries(Object.entries(git).map(([name, value]) => [`git.${name}`, value]));
+  return {
+    url: requiredText(fields, 'git.url'),
+    ref: optionalText(fields, 'git.ref'),
+    paths: optionalTexts(fields, 'git.paths'),
+    values: optionalTexts(fields, 'git.values'),
+    previews: optionalTexts(fields, 'git.previews'),
+    username: optionalText(fields, 'git.username'),
+    password: optionalText(fields, 'git.password'),
+    sshKey: optionalText(fields, 'git.sshKey'),
+    knownHosts: optionalText(fields, 'git.knownHosts'),
+    secretName: optionalText(fields, 'git.secretName'),
   };
 }

@@ -5,7 +5,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { ClusterAccess } from '../../operations/objects/cluster-access.ts';
 import { openExec } from '../../operations/tasks/open-exec.ts';
 import type { ActionRequest } from '../protocol/http.ts';
-import { type ActionObserver, allowedActions, runAction } from './actions.ts';
+import { type ActionContext, type ActionObserver, allowedActions, runAction } from './actions.ts';
 import { KindCatalog } from './kind-catalog.ts';
 import { timelineEntries } from './timeline.ts';
 
@@ -40,6 +40,7 @@ export interface ShellPlace {
 export interface ViewerConnection extends Omit<ClusterAccess, 'discovery'> {
   withWarningHandler: (onWarning: (text: string) => void) => Client;
   openStream: (path: string) => Promise<ChannelSocket>;
+  prepareDeployer?: ActionContext['prepareDeployer'];
 }
 
 /** The exec request that opens a shell in a container. It runs bash if the container has it, and sh otherwise. */

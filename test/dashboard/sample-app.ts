@@ -61,6 +61,7 @@ export const samplePages = {
   application: 'applications/default/blog',
   catalog: 'catalog',
   'catalog-form': 'catalog?template=valkey',
+  'git-form': 'catalog?from=git',
   workloads: 'workloads',
   job: 'jobs/default/api',
   logs: 'jobs/default/api?tab=logs',

@@ -112,6 +112,23 @@ it('a user with access to only one namespace can select it', async () => {
   await page.getByRole('link', { name: 'shop', exact: true }).waitFor();
 });
 
+it('such a user gets the overview without the nodes, and the form refuses another namespace', async () => {
+  await page.locator('main:has-text("No applications yet"):not(:has([aria-busy]))').waitFor();
+  expect(await page.getByRole('heading', { level: 2 }).allTextContents()).toEqual([
+    'Problems',
+    'Applications',
+    'Workloads',
+  ]);
+  await page.getByRole('link', { name: 'Deploy from Git' }).click();
+  await page.getByLabel('Repository URL').fill('https://git.example/wiki.git');
+  await page.getByLabel('Target namespace').fill('default');
+  await page.getByRole('button', { name: 'Deploy' }).click();
+  await page
+    .getByRole('alert')
+    .getByText(/anna@example.com.*default/)
+    .waitFor();
+});
+
 it("another namespace's pages show no data and no actions", async () => {
   await page.goto(`${address}#/secrets/kube-system/any`);
   await page.getByText('You do not have permission to see this').waitFor();

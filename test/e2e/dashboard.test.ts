@@ -1,7 +1,7 @@
 // @module-tag ci
 /** Tests the dashboard in a real browser against a real cluster. */
 import type { Browser, Locator, Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { ConfigMap, Job } from '../../api/kinds/resources.ts';
 import { systemClock } from '../../lib/clock.ts';
 import {
@@ -14,7 +14,9 @@ import {
 import { accessibilityViolations } from '../kit/accessibility.ts';
 import { startBrowser } from '../kit/browser.ts';
 import { eventually, patience } from '../kit/eventually.ts';
+import { GitServer } from '../kit/git-server.ts';
 import type { Lines } from '../kit/lines.ts';
+import { list, object, settings } from '../operations/apps/app-objects.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const hostile = '<img src=x onerror="document.title=1">';
@@ -104,6 +106,11 @@ async function act(name: string, result: string | RegExp): Promise<void> {
 it('says that nothing is wrong with a healthy application', async () => {
   await shows('No problems found in the cluster');
   await row(/^web Healthy default Deployment 1\/1 ready/).waitFor();
+});
+
+it('shows what the nodes use on the first page', async () => {
+  for (const text of [/cores? of \d+ cores? \(\d+%\)/, /MiB of [\d.]+ [MG]iB/, /iB \(\d+%\) on n1/])
+    await shows(text, card('Node usage'));
 });
 
 it('needs one script besides its entry point', async () => {
@@ -248,6 +255,65 @@ it('creates applications from the catalog and from YAML, and opens their pages',
   await cluster.succeed('app', 'delete', 'queue', '--delete-volumes');
 });
 
+it('deploys a private repository from a form, and shows the error of a later commit once', async () => {
+  const server = await GitServer.start(cluster.record.bridge!.address);
+  onTestFinished(() => server.stop());
+  server.login = 'git:example-token';
+  const git = await server.repository('wiki');
+  const backend = { service: { name: 'web', port: { number: 80 } } };
+  const ingress = object('networking.k8s.io/v1', 'Ingress', 'wiki', {
+    spec: { rules: [{ host: 'wiki.test', http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }] },
+  });
+  await git.push({ 'deploy/all.json': list(ingress) }, hostile);
+  const field = (name: string) => page.getByRole('main').getByLabel(name, { exact: true });
+  await showPage(page, '');
+  await link('Deploy from Git').click();
+  await field('Repository URL').fill(git.url);
+  await field('Paths').fill(`../${hostile}`);
+  await field('Credentials').selectOption('token');
+  await field('Token or password').fill('example-token');
+  await button('Deploy').click();
+  await shows(
+    /<img src=x.* must be a relative path/,
+    page.locator('.field', { has: page.locator(':focus') }),
+  );
+  await eventually('the browser logs the refusal', () => errors.splice(0).join().includes('422'));
+  expect(await accessibilityViolations(page)).toEqual([]);
+  await field('Paths').fill('deploy');
+  await shows(
+    `gantry app create wiki --git ${git.url} --path deploy --secret wiki-git-credentials -n default`,
+  );
+  await button('Deploy').click();
+  await card('Releases').waitFor();
+  // A simulated node would not run the deployer.
+  const placement = { spec: { template: { spec: { nodeSelector: { 'kubernetes.io/hostname': 'n1' } } } } };
+  await eventually('the deployer has a job', () =>
+    cluster.succeed('patch', 'job/wiki-deployer', '--type=merge', '-p', JSON.stringify(placement)).then(
+      () => true,
+      () => false,
+    ),
+  );
+  await shows('Succeeded', card('Releases'));
+  await shows(hostile, card('Releases'));
+
+  await git.push({ 'deploy/typo.json': { ...settings({}), dtaa: {} } });
+  await act('Sync', 'sync requested');
+  await shows('Degraded', page.locator('.page-header'));
+  await shows('unknown field "dtaa"', card('Releases'));
+  expect((await page.getByRole('main').innerText()).match(/unknown field "dtaa"/g)).toHaveLength(1);
+  expect((await page.getByRole('heading', { level: 2 }).allTextContents()).slice(0, 2)).toEqual([
+    'Running release',
+    'Releases',
+  ]);
+  expect(await accessibilityViolations(page)).toEqual([]);
+  await showPage(page, '');
+  await card('Applications')
+    .getByRole('link', { name: /^http:\/\/wiki.test/ })
+    .waitFor();
+  expect(await page.locator('img').count()).toBe(0);
+  await cluster.succeed('app', 'delete', 'wiki');
+});
+
 it('shows an application and rolls it back, and its status stays text', async () => {
   await deployBlog(cluster);
   await page.getByRole('navigation').getByRole('link', { name: 'Applications' }).click();
@@ -267,8 +333,13 @@ it('shows an application and rolls it back, and its status stays text', async ()
   await shows('3, a rollback to release 1', card('Running release'));
   expect((await cluster.json<ConfigMap>('get', 'configmap/blog')).data).toEqual({ theme: 'light' });
 
-  const urls = ['https://blog.test', 'javascript:alert(1)', hostile];
-  const failed = { commit: 'a'.repeat(40), subject: hostile, message: hostile, warnings: [hostile] };
+  const urls = ['https://blog.test', 'javascript:alert(1)', hostile, `https://${'x'.repeat(20_000)}`];
+  const failed = {
+    commit: 'a'.repeat(40),
+    subject: hostile,
+    message: hostile + 'y'.repeat(40_000),
+    warnings: [hostile],
+  };
   const changes = {
     urls,
     drift: [hostile],
@@ -290,6 +361,7 @@ it('shows an application and rolls it back, and its status stays text', async ()
   );
   for (const name of ['Running release', 'Drift', 'Previews', 'Releases']) await shows(hostile, card(name));
   expect(await card('Running release').getByRole('link').allTextContents()).toEqual(['https://blog.test']);
+  expect((await page.getByRole('main').innerText()).length).toBeLessThan(15_000);
   expect(await link('try/it').getAttribute('href')).toBe('#/applications/blog-try/blog');
   expect([await page.locator('img').count(), await button('Roll back').count()]).toEqual([0, 2]);
 
@@ -356,6 +428,40 @@ it('shows an outage and its cause on the first page, without any further request
   await shows('fatal: unknown host postgres', card('Why'));
   for (const text of [/api-0-\d+\s*Unavailable/, /web-[\w-]+\s*Healthy/])
     await shows(text, card('Request path'));
+});
+
+it("shows a task's error once on the page of its application", async () => {
+  const members = [
+    ['gantry.dev/v1', 'Job', 'api'],
+    ['v1', 'Service', 'api'],
+    ['networking.k8s.io/v1', 'Ingress', 'shop'],
+  ];
+  const objects = members.map(([apiVersion, kind, name]) => ({
+    apiVersion,
+    kind,
+    namespace: 'default',
+    name,
+  }));
+  const input = JSON.stringify(object('gantry.dev/v1', 'Application', 'shop', { spec: {} }));
+  await cluster.gantry(['apply', '-f', '-'], { input, reject: true });
+  await cluster.succeed(
+    'patch',
+    'application/shop',
+    '--subresource=status',
+    '--type=merge',
+    '-p',
+    JSON.stringify({ status: { objects } }),
+  );
+  await showPage(page, 'applications/default/shop');
+  await shows('fatal: unknown host postgres', card('Why'));
+  await row(/^job\/api Unavailable See the error above/).waitFor();
+  await row(/^service\/api Unavailable Caused by job\/api/).waitFor();
+  expect(
+    await page
+      .locator('main > :not(.diagnosis)')
+      .getByText(/code 1/)
+      .count(),
+  ).toBe(0);
 });
 
 it('explains why a job is pending', async () => {

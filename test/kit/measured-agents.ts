@@ -13,9 +13,12 @@ export interface MeasuredAgents extends NodeClient {
 
 /**
  * Creates the fake agents. `uidsOn` returns the task UIDs of the agent at an address, or undefined if that
- * agent is unreachable.
+ * agent is unreachable. `diskBytesOn` returns its used disk space, if it reports any.
  */
-export function measuredAgents(uidsOn: (hostname: string) => Promise<string[] | undefined>): MeasuredAgents {
+export function measuredAgents(
+  uidsOn: (hostname: string) => Promise<string[] | undefined>,
+  diskBytesOn?: (hostname: string) => number | undefined,
+): MeasuredAgents {
   const asked: string[] = [];
   return {
     asked,
@@ -27,7 +30,10 @@ export function measuredAgents(uidsOn: (hostname: string) => Promise<string[] | 
         const podRef = { uid };
         return { podRef, ...used(100, 32), containers: [{ name: 'main', ...used(100, 32) }] };
       });
-      const text = JSON.stringify({ node: used(250, 64), pods });
+      const text = JSON.stringify({
+        node: { ...used(250, 64), fs: { usedBytes: diskBytesOn?.(url.hostname) } },
+        pods,
+      });
       return (async function* () {
         yield Buffer.from(text);
       })();

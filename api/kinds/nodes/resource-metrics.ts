@@ -26,7 +26,12 @@ const containers = list(
 
 export const nodeMetricsKind = metricsKind(
   { kind: 'NodeMetrics', plural: 'nodes', namespaced: false },
-  { ...measured, usage },
+  {
+    ...measured,
+    usage: quantities(
+      "The CPU usage in cores, the memory working set, and as ephemeral-storage the used space of the disk that holds the tasks' files.",
+    ),
+  },
   'The current resource usage of a node.',
 );
 const podMetricsKind = metricsKind(

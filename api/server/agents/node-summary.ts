@@ -13,7 +13,7 @@ import type { NodeClient } from './node-client.ts';
 
 /** The subset of the kubelet Summary API that the API server uses. */
 export interface NodeSummary {
-  node: Partial<Usage>;
+  node: Partial<Usage> & { fs?: { usedBytes?: number } };
   pods: (Partial<Usage> & {
     podRef: { uid: string };
     containers: (Partial<Usage> & { name: string })[];

@@ -10,8 +10,13 @@ const apiVersion = apiVersionOf(nodeMetricsKind);
 
 /** Returns the NodeMetrics of a node, or undefined if its usage has not been measured yet. */
 export function nodeMetrics(of: ObjectMeta, { node }: NodeSummary): AnyObject | undefined {
-  const usage = usageOf(node);
-  return usage && { kind: 'NodeMetrics', apiVersion, metadata: metadataOf(of), ...timeOf(node), usage };
+  const [measured, diskBytes] = [usageOf(node), node.fs?.usedBytes];
+  if (!measured) return undefined;
+  const usage = {
+    ...measured,
+    ...(diskBytes === undefined ? {} : { 'ephemeral-storage': formatBytes(diskBytes) }),
+  };
+  return { kind: 'NodeMetrics', apiVersion, metadata: metadataOf(of), ...timeOf(node), usage };
 }
 
 /**

@@ -30,9 +30,9 @@ import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import { cronTypes, typeOf, workloadTypes } from '../../protocol/kinds.ts';
 import type { Cell } from '../../protocol/live.ts';
+import { shortText } from '../../protocol/short-texts.ts';
 import { imagesOf, progressOf, workloadKindText } from '../../protocol/workloads.ts';
 import type { Collection, Item } from './collection.ts';
-import { shortText } from './short-texts.ts';
 
 /** What a cell can know about other objects. */
 export interface Surroundings {

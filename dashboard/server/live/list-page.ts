@@ -1,5 +1,6 @@
 /** Filters, sorts and pages the objects of a list, so that the browser receives only the rows it shows. Pure. */
 
+import { deployerLabel } from '../../../api/kinds/applications/application-names.ts';
 import { traitsOf } from '../../../api/kinds/names.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
@@ -10,10 +11,10 @@ import { isQuantity, parseQuantity } from '../../../api/meta/quantity.ts';
 import { groupBy } from '../../../lib/group-by.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { Cell, ListPage, ListQuery, Row } from '../../protocol/live.ts';
+import { withShortTexts } from '../../protocol/short-texts.ts';
 import { runningContainers } from '../../protocol/workloads.ts';
 import type { Collection, Item } from './collection.ts';
 import { type Column, columnsOf, type Surroundings } from './columns.ts';
-import { withShortTexts } from './short-texts.ts';
 
 interface Entry {
   type: string;
@@ -58,10 +59,12 @@ export function listPage(
   };
 }
 
-function isSelected(object: AnyObject, { owner, claim, template, withoutBackingJobs }: ListQuery): boolean {
+function isSelected(object: AnyObject, query: ListQuery): boolean {
+  const { owner, claim, template, withoutBackingJobs, withoutDeployers } = query;
   if (owner !== undefined && controllerOf(object)?.uid !== owner) return false;
   if (template !== undefined && object.spec?.['template'] !== template) return false;
   if (withoutBackingJobs && isBackingJob(object)) return false;
+  if (withoutDeployers && object.metadata.labels?.[deployerLabel] !== undefined) return false;
   if (claim === undefined) return true;
   return (
     (object as Partial<Task>).spec?.volumes?.some(

@@ -9,7 +9,7 @@ import { type Health, health } from '../../../api/meta/health.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import { nameSelector, type Views } from '../../protocol/live.ts';
-import { withShortTexts } from './short-texts.ts';
+import { withShortTexts } from '../../protocol/short-texts.ts';
 import { computed, objectsOf, surroundingsOf, watchRelated, watchType, watchTypes } from './sources.ts';
 import type { ViewContext } from './view-context.ts';
 

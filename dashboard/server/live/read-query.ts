@@ -35,10 +35,12 @@ export function readQuery(fields: unknown): LiveQuery {
       return { view, namespace: requiredText(fields, 'namespace'), name: requiredText(fields, 'name') };
     case 'nodes':
       return { view, ...selection };
+    case 'usage':
+      return { view };
     case 'problems':
       return { view, namespace };
     default:
-      throw invalid('view', 'must be list, object, objects, members, nodes or problems');
+      throw invalid('view', 'must be list, object, objects, members, nodes, usage or problems');
   }
 }
 
@@ -56,6 +58,7 @@ function listOptions(fields: JsonObject): ListQuery {
     template: optionalText(fields, 'template'),
     claim: optionalText(fields, 'claim'),
     withoutBackingJobs: optionalFlag(fields, 'withoutBackingJobs'),
+    withoutDeployers: optionalFlag(fields, 'withoutDeployers'),
     search: optionalText(fields, 'search'),
     state: optionalText(fields, 'state'),
     sort: optionalText(fields, 'sort'),

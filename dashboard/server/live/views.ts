@@ -8,13 +8,14 @@ import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { findProblems, problemKinds } from '../../../operations/why/problems.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import { type LiveQuery, nameSelector, type Views } from '../../protocol/live.ts';
+import { maxTextLength, withShortTexts } from '../../protocol/short-texts.ts';
 import { hasOwnColumns } from './columns.ts';
 import { watchCustomResources } from './custom-resources.ts';
 import { mebibyte } from './limits.ts';
 import { listPage } from './list-page.ts';
 import { watchMemberHealth } from './member-health.ts';
+import { watchNodeUsage } from './node-usage.ts';
 import { withOrigins } from './problem-origins.ts';
-import { maxTextLength, withShortTexts } from './short-texts.ts';
 import {
   computed,
   objectsOf,
@@ -146,7 +147,7 @@ const problems: View<'problems'> = ({ namespace }, context) =>
     })),
   );
 
-const views = { list, object, objects, members: watchMemberHealth, nodes, problems };
+const views = { list, object, objects, members: watchMemberHealth, nodes, usage: watchNodeUsage, problems };
 
 export function viewOf({ view, ...query }: LiveQuery, context: ViewContext): Observable<unknown> {
   return views[view](query as never, context);

@@ -1,6 +1,6 @@
 /** The texts for each action in `server/actions.ts`: its button, its effect and the equivalent command. */
 import { shellWord } from '../../../lib/shell-quote.ts';
-import type { ActionRequest } from '../../protocol/http.ts';
+import { type ActionRequest, credentialsSecretName, type GitRequest } from '../../protocol/http.ts';
 
 export const actionTexts = {
   restart: { button: 'Restart', text: 'Replaces all tasks in a rolling update.', command: 'rollout restart' },
@@ -97,11 +97,14 @@ export function commandOf({
   release,
   step,
   template,
+  git,
   parameters = [],
 }: ActionRequest & { action: ActionName }): string {
   const { command } = actionTexts[action];
+  const name = command.startsWith('app ') ? target.replace('application/', '') : target;
   const words = [
-    command.startsWith('app ') ? target.replace('application/', '') : target,
+    name,
+    ...(git ? gitFlags(git, name) : []),
     ...(release === undefined ? [] : [String(release)]),
     ...(replicas === undefined ? [] : ['--replicas', String(replicas)]),
     ...(force ? ['--force'] : []),
@@ -112,4 +115,19 @@ export function commandOf({
     ...(namespace ? ['-n', namespace] : []),
   ];
   return `gantry ${command} ${words.map(shellWord).join(' ')}`;
+}
+
+/** Names the Secret in place of the credentials, which a command line must not show. */
+function gitFlags(git: GitRequest, application: string): string[] {
+  const flags = {
+    '--git': git.url || 'URL',
+    '--ref': git.ref,
+    '--path': git.paths,
+    '--set': git.values,
+    '--secret': (git.password ?? git.sshKey) ? credentialsSecretName(application) : git.secretName,
+    '--previews': git.previews,
+  };
+  return Object.entries(flags).flatMap(([flag, values = []]) =>
+    [values].flat().flatMap((value) => [flag, value]),
+  );
 }

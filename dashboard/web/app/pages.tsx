@@ -2,7 +2,7 @@
 
 import type { FunctionComponent } from 'preact';
 import { cronTypes, workloadPageTypes } from '../../protocol/kinds.ts';
-import { ApplicationsPage, applicationView } from '../applications/application-view.tsx';
+import { ApplicationsPage, applicationView, DeployLink } from '../applications/application-view.tsx';
 import { CatalogPage } from '../applications/catalog-page.tsx';
 import { ClustersPage } from '../clusters/clusters-page.tsx';
 import { fleetDeploymentView } from '../clusters/fleet-deployment-view.tsx';
@@ -127,7 +127,9 @@ export function Page({ path: [page = '', ...names] }: { path: readonly string[] 
     .map(([one, title]) => ({ title, href: addressOf(one), isCurrent: one === page }));
   return (
     <>
-      <PageHeader title={isListed ? section.title : pluralTitle(kind!)} />
+      <PageHeader title={isListed ? section.title : pluralTitle(kind!)}>
+        {page === 'applications' && <DeployLink look="primary" />}
+      </PageHeader>
       {isListed && tabs.length > 1 && <Tabs tabs={tabs} />}
       {ListPage ? <ListPage /> : <PageList noun={pluralTitle(kind!)} query={{ types: [page] }} />}
     </>

@@ -1,4 +1,6 @@
 /** The list of applications, and the page of one. Users write the status, so all of it is shown as text. */
+
+import { useMemo } from 'preact/hooks';
 import { deployerName, previewNameAnnotation } from '../../../api/kinds/applications/application-names.ts';
 import type { Preview } from '../../../api/kinds/applications/application-shapes.ts';
 import {
@@ -8,15 +10,24 @@ import {
   templateOf,
 } from '../../../api/kinds/applications/application-state.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
-import { ActionButton } from '../actions/actions.tsx';
+import { withShortTexts } from '../../protocol/short-texts.ts';
+import { ActionButton, useActionTarget } from '../actions/actions.tsx';
+import { withQuery } from '../data/request.ts';
 import { PageList } from '../lists/object-list.tsx';
+import { Conditions } from '../objects/generic-cards.tsx';
 import type { KindView, ViewProps } from '../objects/kind-view.ts';
+import { DiagnosisCard } from '../problems/diagnosis.tsx';
+import { useNamespace } from '../state/preferences.ts';
 import { addressOf, objectAddress } from '../state/routing.ts';
+import { nameLink } from '../ui/object-link.tsx';
 import { Card, Facts, pairTags, tags } from '../ui/panels.tsx';
-import { Status } from '../ui/status.tsx';
+import { needsExplanation, Status } from '../ui/status.tsx';
 import { Table } from '../ui/table.tsx';
 import { RelativeTime } from '../ui/time.tsx';
+import { countText } from '../ui/units.ts';
 import { Urls } from '../ui/urls.tsx';
+import { CreationWarnings } from './creation.tsx';
+import { furtherConditions, isExplainedByRelease } from './error-places.ts';
 import { Members } from './members.tsx';
 import { OpenButton } from './open-button.tsx';
 import { Commit, Releases, rollbackNote } from './releases.tsx';
@@ -24,29 +35,58 @@ import { Commit, Releases, rollbackNote } from './releases.tsx';
 /** Each Ingress that may offer a login costs the page a query. */
 const maxLogins = 5;
 
+/** Exceeds every text that Gantry itself writes into the status. */
+const maxStatusTextLength = 10_000;
+const maxDrift = 100;
+
 export function ApplicationsPage() {
   const hint = (
     <>
-      Deploy one with <code>gantry app create NAME --git URL</code> or{' '}
-      <code>gantry apply -f compose.yaml</code>, or choose one from the{' '}
-      <a href={addressOf('catalog')}>catalog</a>.
+      Deploy a Git repository, choose a template from the <a href={addressOf('catalog')}>catalog</a>, or run{' '}
+      <code>gantry apply -f compose.yaml</code>.
     </>
   );
   return <PageList noun="applications" query={{ types: ['applications'] }} hint={hint} />;
 }
 
+/** Without a chosen namespace, only the form finds out whether the user may deploy. */
+export function DeployLink({ look }: { look: 'primary' | 'small' }) {
+  const namespace = useNamespace();
+  const { allowed } = useActionTarget('application/new', namespace);
+  if (namespace !== undefined && !allowed.includes('create')) return null;
+  return (
+    <a class={`button ${look}`} href={withQuery(addressOf('catalog'), { from: 'git' })}>
+      Deploy from Git
+    </a>
+  );
+}
+
 export const applicationView: KindView<Application> = {
-  Overview: (props) => (
-    <>
-      <RunningRelease {...props} />
-      <Drift {...props} />
-      <Members {...props} />
-      <Previews {...props} />
-      <Releases {...props} />
-    </>
-  ),
+  Overview,
+  showsProblem: true,
   Actions: ({ object, on }) => object.spec.source && <ActionButton on={on} action="sync" />,
 };
+
+function Overview(given: ViewProps<Application>) {
+  const object = useMemo(() => withShortTexts(given.object, maxStatusTextLength), [given.object]);
+  const props = { ...given, object };
+  const { health, address } = props;
+  return (
+    <>
+      <CreationWarnings address={address} />
+      {needsExplanation(health) && !isExplainedByRelease(object.status, health) && (
+        <DiagnosisCard address={address} health={health} />
+      )}
+      <RunningRelease {...props} />
+      <Releases {...props} />
+      <Conditions of={furtherConditions(object.status, health)} />
+      <Previews {...props} />
+      <Drift {...props} />
+      <Members {...props} />
+      <Source {...props} />
+    </>
+  );
+}
 
 function RunningRelease({ object }: ViewProps<Application>) {
   const { metadata, spec, status } = object;
@@ -78,17 +118,27 @@ function RunningRelease({ object }: ViewProps<Application>) {
             Object.fromEntries(Object.entries(release?.values ?? {}).filter(([, value]) => value)),
           ),
           Usage: release?.notes && <pre>{release.notes}</pre>,
-          Source:
-            !template &&
-            (source?.url ?? (
-              <span>
-                Deployed with <code>gantry apply</code>
-              </span>
-            )),
-          'Branch or tag': source && (source.ref ?? 'The default branch'),
-          Paths: tags(source?.paths),
+          'Deployed with': !template && !source && <code>gantry apply</code>,
           Preview: metadata.annotations?.[previewNameAnnotation],
           Deployer: source && <Deployer of={object} />,
+        }}
+      />
+    </Card>
+  );
+}
+
+function Source({ object }: ViewProps<Application>) {
+  const { source, previews } = object.spec;
+  if (!source) return null;
+  return (
+    <Card title="Source">
+      <Facts
+        of={{
+          Repository: source.url,
+          'Branch or tag': source.ref ?? 'The default branch',
+          Paths: tags(source.paths),
+          Credentials: nameLink('Secret', source.secretName, object.metadata.namespace),
+          'Preview branches': tags(previews?.branches),
         }}
       />
     </Card>
@@ -121,9 +171,12 @@ function Drift({ object: { status } }: ViewProps<Application>) {
   return (
     <Card title="Drift">
       <ul class="items">
-        {status.drift.map((text, at) => (
+        {status.drift.slice(0, maxDrift).map((text, at) => (
           <li key={at}>{text}</li>
         ))}
+        {status.drift.length > maxDrift && (
+          <li class="quiet">and {countText(status.drift.length - maxDrift)} more</li>
+        )}
       </ul>
     </Card>
   );

@@ -1,21 +1,23 @@
-/** The catalog of templates, and the forms that create an application from one of them or from YAML. */
+/** The catalog of templates, and the forms that create an application from one of them, from Git or from YAML. */
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { CatalogEntry, CatalogListing } from '../../../api/kinds/applications/template-definition.ts';
 import type { ActionRequest } from '../../protocol/http.ts';
 import { actionTexts, commandOf } from '../actions/action-texts.ts';
-import { authenticatedRequest } from '../data/authenticated-request.ts';
 import { useFetched } from '../data/fetched.ts';
-import { jsonPost, withQuery } from '../data/request.ts';
+import { withQuery } from '../data/request.ts';
 import { useNamespace } from '../state/preferences.ts';
-import { addressOf, objectAddress, useRoute } from '../state/routing.ts';
+import { addressOf, useRoute } from '../state/routing.ts';
 import { Command } from '../ui/code.tsx';
 import { Card, Loaded, Notice } from '../ui/panels.tsx';
 import { ParameterField } from '../ui/parameter-field.tsx';
+import { createAndOpen } from './creation.tsx';
+import { GitForm } from './git-form.tsx';
 
 export function CatalogPage() {
   const { template: chosen, from } = useRoute().parameters;
   const listing = useFetched<CatalogListing>('/catalog');
+  if (from === 'git') return <GitForm />;
   if (from === 'yaml') return <YamlForm />;
   return (
     <Loaded of={listing}>
@@ -31,6 +33,11 @@ export function CatalogPage() {
               </Notice>
             ))}
             <div class="catalog">
+              <Choice
+                title="Git repository"
+                description="Your own Compose project, manifests or Helm chart, released at each commit"
+                query={{ from: 'git' }}
+              />
               {templates.map(({ name, description }) => (
                 <Choice key={name} title={name} description={description} query={{ template: name }} />
               ))}
@@ -114,7 +121,6 @@ interface CreateFormProps {
   children: ComponentChildren;
 }
 
-/** Opens the page of the application once its objects are written. That page shows whether they become healthy. */
 function CreateForm({ title, description, source, children }: CreateFormProps) {
   const [name, setName] = useState(source.template?.split('/').at(-1) ?? '');
   const [namespace, setNamespace] = useState(useNamespace() || 'default');
@@ -125,15 +131,10 @@ function CreateForm({ title, description, source, children }: CreateFormProps) {
     namespace,
     ...source,
   };
-  const create = async (): Promise<void> => {
-    setState({ isBusy: true });
-    const output = await (await authenticatedRequest('/actions', jsonPost(request))).text();
-    if (!output.endsWith(`${request.target} created\n`)) throw new Error(output);
-    location.hash = objectAddress({ type: 'applications', namespace, name });
-  };
   const submit = (event: Event): void => {
     event.preventDefault();
-    create().catch(({ message }: Error) => setState({ error: message }));
+    setState({ isBusy: true });
+    createAndOpen(request).catch(({ message }: Error) => setState({ error: message }));
   };
   return (
     <Card title={title}>

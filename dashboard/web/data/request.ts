@@ -2,15 +2,17 @@
  * Sends requests to the dashboard's server. URLs are relative, because the pages are served at `/` by `gantry
  * dashboard` and at `/ui` by an API server.
  */
-import type { Status } from '../../../api/meta/api-error.ts';
+import type { Cause, Status } from '../../../api/meta/api-error.ts';
 
 export class RequestError extends Error {
   readonly isUnauthorized: boolean;
   readonly reason: string | undefined;
+  readonly causes: readonly Cause[];
 
-  constructor({ message, reason }: Partial<Status>, status: number) {
+  constructor({ message, reason, details }: Partial<Status>, status: number) {
     super(message ?? `the server responded with status ${status}`);
     this.reason = reason;
+    this.causes = details?.causes ?? [];
     this.isUnauthorized = status === 401;
   }
 }

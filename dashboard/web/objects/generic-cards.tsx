@@ -22,8 +22,8 @@ export function Summary({ address: { type, namespace, name } }: Pick<ViewProps, 
   );
 }
 
-export function Conditions({ object }: { object: AnyObject }) {
-  const conditions = [object.status?.['conditions']].flat().filter(isJsonObject);
+export function Conditions({ of }: { of: unknown }) {
+  const conditions = [of].flat().filter(isJsonObject);
   if (conditions.length === 0) return null;
   const text =
     (field: string) =>

@@ -17,6 +17,8 @@ type Part<T> = (props: ViewProps<T>) => ComponentChildren;
 export interface KindView<T = AnyObject> {
   /** The cards of the first tab. Defaults to the columns of the kind's list. */
   Overview?: Part<T>;
+  /** Whether `Overview` shows the object's problem and conditions, so that the page does not repeat them. */
+  showsProblem?: boolean;
   /** Buttons besides Edit and Delete. */
   Actions?: Part<T>;
   Activity?: Part<T>;

@@ -1,6 +1,8 @@
 /** The page of one object of any kind: its health, its actions, and tabs for everything else. */
 import type { ComponentChildren } from 'preact';
+import { isProblem } from '../../../api/meta/health.ts';
 import { type Kind, type ObjectAddress, targetOf } from '../../protocol/kinds.ts';
+import { shortText } from '../../protocol/short-texts.ts';
 import { ActionButton, useActionTarget } from '../actions/actions.tsx';
 import { PartOfApplication } from '../applications/part-of-application.tsx';
 import { useLive } from '../data/live.ts';
@@ -28,6 +30,8 @@ export function ObjectPage({ kind, address, parent, view }: ObjectPageProps) {
   const live = useLive('object', address);
   const on = useActionTarget(targetOf(kind, address.name), address.namespace);
   const { object, health } = live.data ?? {};
+  const { tab = 'overview' } = useRoute().parameters;
+  const isProblemShown = view.showsProblem && tab === 'overview' && isProblem(health);
   const props = object && { object, health, address, on };
   return (
     <>
@@ -38,7 +42,7 @@ export function ObjectPage({ kind, address, parent, view }: ObjectPageProps) {
           {object && <PartOfApplication object={object} />}
         </p>
         <PageHeader
-          subtitle={health?.message.split('\n')[0]}
+          subtitle={health && !isProblemShown ? shortText(health.message).split('\n')[0] : undefined}
           title={address.name}
           status={<Status state={health?.state} />}
         >
@@ -74,7 +78,7 @@ export function ObjectPage({ kind, address, parent, view }: ObjectPageProps) {
 }
 
 function ObjectTabs({
-  view: { Overview = Summary, Activity = ObjectActivity, Logs },
+  view: { Overview = Summary, Activity = ObjectActivity, Logs, showsProblem },
   ...props
 }: ViewProps & { view: KindView }) {
   const { object, health, address } = props;
@@ -82,9 +86,9 @@ function ObjectTabs({
   const contents = Object.entries({
     Overview: (
       <>
-        {needsExplanation(health) && <DiagnosisCard address={address} health={health} />}
+        {!showsProblem && needsExplanation(health) && <DiagnosisCard address={address} health={health} />}
         <Overview {...props} />
-        <Conditions object={object} />
+        {!showsProblem && <Conditions of={object.status?.['conditions']} />}
         <Metadata object={object} />
       </>
     ),

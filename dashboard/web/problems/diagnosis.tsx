@@ -3,6 +3,7 @@ import { timer } from 'rxjs';
 import { type Health, isProblem } from '../../../api/meta/health.ts';
 import type { Diagnosis, Remedy } from '../../protocol/http.ts';
 import type { ObjectAddress } from '../../protocol/kinds.ts';
+import { shortText } from '../../protocol/short-texts.ts';
 import { useFetched } from '../data/fetched.ts';
 import { useObserved } from '../data/observed.ts';
 import { withQuery } from '../data/request.ts';
@@ -17,6 +18,8 @@ const refresh = { pauseMs: 3000, everyMs: 30_000 };
 
 /** How long to wait before explaining a state that is not a problem. Most scale-ups and rollouts finish sooner. */
 const settlingMs = 3000;
+
+const maxCauseLength = 5000;
 
 interface DiagnosisProps {
   address: ObjectAddress;
@@ -37,10 +40,11 @@ function Answer({ address, health }: DiagnosisProps) {
   return (
     <div class={`diagnosis ${toneOf(health.state)}`}>
       <Card title="Why">
+        {!diagnosis.data && <p class="cause">{shortText(health.message)}</p>}
         <Loaded of={diagnosis}>
           {({ cause = health.message, unknown, suspects, chain, evidence, remedies, details, warnings }) => (
             <>
-              <p class="cause">{cause}</p>
+              <p class="cause">{shortText(cause, maxCauseLength)}</p>
               {unknown && (
                 <p>
                   <strong>Not known:</strong> {unknown}

@@ -1,21 +1,24 @@
-/** The first page: what is wrong now and why, and the health of everything else in numbers. */
+/** The first page: what is wrong now and why, the applications, and the health of everything else in numbers. */
 import type { HealthState } from '../../../api/meta/health.ts';
 import type { Problem } from '../../protocol/http.ts';
 import { workloadTypes } from '../../protocol/kinds.ts';
-import type { ListQuery } from '../../protocol/live.ts';
+import type { ListQuery, Row } from '../../protocol/live.ts';
+import { DeployLink } from '../applications/application-view.tsx';
 import { useLive } from '../data/live.ts';
 import { withQuery } from '../data/request.ts';
 import { ObjectList } from '../lists/object-list.tsx';
 import { OmittedNamespaces } from '../lists/omitted-namespaces.tsx';
 import { useNamespace } from '../state/preferences.ts';
-import { addressOf } from '../state/routing.ts';
+import { addressOf, objectAddress } from '../state/routing.ts';
 import { ObjectLink } from '../ui/object-link.tsx';
 import { Card, Empty, Loaded, Notice } from '../ui/panels.tsx';
 import { Status } from '../ui/status.tsx';
+import type { TableColumn } from '../ui/table.tsx';
 import { Duration } from '../ui/time.tsx';
 import { counted, countText } from '../ui/units.ts';
 import { deployHint, withLogLinks } from '../workloads/workload-view.tsx';
 import { Remedies } from './diagnosis.tsx';
+import { UsageCard } from './usage-card.tsx';
 
 export function OverviewPage() {
   const namespace = useNamespace();
@@ -68,6 +71,8 @@ export function OverviewPage() {
           )}
         </Loaded>
       </Card>
+      <Applications key={namespace} namespace={namespace} />
+      <UsageCard />
       <div class="tiles">
         <Tile title="Workloads" page="workloads" query={workloads} />
         <Tile title="Tasks" page="tasks" query={{ types: ['tasks'], namespace }} />
@@ -82,12 +87,38 @@ export function OverviewPage() {
         <ObjectList
           key={namespace}
           noun="workloads"
-          query={{ ...workloads, limit: 10 }}
+          query={{ ...workloads, withoutDeployers: true, limit: 10 }}
           hint={deployHint}
           columns={withLogLinks}
         />
       </Card>
     </>
+  );
+}
+
+function Applications({ namespace }: { namespace: string | undefined }) {
+  const query = { types: ['applications'], namespace };
+  const { data, error } = useLive('list', { ...query, limit: 0 });
+  if (error?.reason === 'Forbidden') return null;
+  // The problems above have the messages.
+  const withoutMessages = (column: TableColumn<Row>): TableColumn<Row> =>
+    column.role === 'title'
+      ? { ...column, cell: (row) => <a href={objectAddress(row)}>{row.name}</a> }
+      : column;
+  return (
+    <Card title="Applications" tools={<DeployLink look="small" />}>
+      {data?.total === 0 ? (
+        <p class="quiet">No applications yet.</p>
+      ) : (
+        <ObjectList
+          noun="applications"
+          query={{ ...query, limit: 10 }}
+          columns={(all) =>
+            all.filter(({ name }) => name !== 'Release' && name !== 'Age').map(withoutMessages)
+          }
+        />
+      )}
+    </Card>
   );
 }
 
