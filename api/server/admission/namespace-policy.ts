@@ -3,7 +3,6 @@
  * those labels (docs/security/pod-security.md).
  */
 
-import { hostNetworkLabel, imagelessLabel, securityPrefix } from '../../kinds/access/security-labels.ts';
 import {
   inheritedRolesLabel,
   maxPreviewsLabel,
@@ -11,6 +10,7 @@ import {
 } from '../../kinds/applications/application-names.ts';
 import { inheritedPoliciesLabel, isolatedFromLabel } from '../../kinds/applications/preview-isolation.ts';
 import { queueLabel, runtimeClassLabel } from '../../kinds/jobs/job-labels.ts';
+import { hostNetworkLabel, imagelessLabel, securityPrefix } from '../../kinds/jobs/security-labels.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';

@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { someNames } from '../../../lib/name-list.ts';
-import { securityPrefix } from '../../kinds/access/security-labels.ts';
+import { securityPrefix } from '../../kinds/jobs/security-labels.ts';
 import { names, traitsOf } from '../../kinds/names.ts';
 import { withoutGrantedAccess } from '../../kinds/tasks/access-grant.ts';
 import { unpublishLeaderPort } from '../../kinds/tasks/membership.ts';

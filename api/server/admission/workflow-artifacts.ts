@@ -3,7 +3,7 @@
  * workflow would be accepted, and then stop at the first step that needs one.
  */
 
-import { imagelessLabel } from '../../kinds/access/security-labels.ts';
+import { imagelessLabel } from '../../kinds/jobs/security-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import type { StepJobSpec, WorkflowDefinition, WorkflowStep } from '../../kinds/workflows/definition.ts';

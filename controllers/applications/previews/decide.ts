@@ -1,6 +1,5 @@
 /** Decides which preview namespaces one namespace needs, and what they copy from it. Pure functions. */
 
-import { hostNetworkLabel, restricts } from '../../../api/kinds/access/security-labels.ts';
 import {
   applicationAnnotation,
   inheritedRolesLabel,
@@ -15,6 +14,7 @@ import {
   previewSourceAnnotation,
 } from '../../../api/kinds/applications/preview-isolation.ts';
 import { previewNamespace } from '../../../api/kinds/applications/preview-names.ts';
+import { hostNetworkLabel, restricts } from '../../../api/kinds/jobs/security-labels.ts';
 import type { Application, Namespace } from '../../../api/kinds/resources.ts';
 import { type AnyObject, keyOf, type ObjectMeta } from '../../../api/meta/object-meta.ts';
 import { omitFields } from '../../../lib/json.ts';

@@ -1,5 +1,5 @@
 /** The labels of a Namespace that say what its tasks may use (docs/security/pod-security.md). */
-import { queueLabel, runtimeClassLabel } from '../jobs/job-labels.ts';
+import { queueLabel, runtimeClassLabel } from './job-labels.ts';
 
 export const securityPrefix = 'pod-security.kubernetes.io';
 /**
