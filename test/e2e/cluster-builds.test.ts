@@ -2,22 +2,26 @@
 /** Builds in tasks, as a user who has the role `edit` in one namespace. Each test builds on the ones before it. */
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { request } from 'node:https';
 import { dirname, join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
+  Application,
   Namespace,
   PersistentVolume,
   PersistentVolumeClaim,
   ResourceQuota,
   RoleBinding,
   ServiceAccount,
+  StoredImage,
   Task,
 } from '../../api/kinds/resources.ts';
 import { usedBytesAnnotation } from '../../api/kinds/storage/volume-size.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { eventually } from '../kit/eventually.ts';
 import { needs, program, root } from '../kit/prerequisites.ts';
 import { writeFiles } from '../operations/compose/projects.ts';
@@ -261,5 +265,63 @@ describe('a build in the cluster', needs(root, program('buildah'), program('busy
       stderr: expect.stringContaining('forbidden'),
     });
     expect((await admin.list(Task, { namespace: 'default' })).items).toEqual([]);
+  });
+
+  it("frees the space of an application's expired builds while the registry runs", release, async () => {
+    const key = { namespace: 'default', name: 'aged' };
+    const {
+      server,
+      ca,
+      clientCertificate: cert,
+      clientKey: privateKey,
+    } = await loadClusterConfig([cluster.environment['KUBECONFIG']!]);
+    const send = (method: string, url: string, body = '', type = 'application/octet-stream') =>
+      new Promise<string>((done, fail) => {
+        const options = { method, ca, cert, key: privateKey, headers: { 'content-type': type } };
+        request(new URL(url, server), options, (response) => {
+          if (response.resume().statusCode! < 300) done(response.headers.location ?? '');
+          else fail(new Error(`${method} ${url}: ${response.statusCode}`));
+        })
+          .on('error', fail)
+          .end(body);
+      });
+    const configOf = (index: number): string => JSON.stringify({ index });
+    const push = async (index: number): Promise<void> => {
+      const [body, mediaType] = [configOf(index), 'application/vnd.oci.image.manifest.v1+json'];
+      const digest = `sha256:${sha256Hex(body)}`;
+      await send('PUT', `${await send('POST', '/v2/default/aged/blobs/uploads/')}&digest=${digest}`, body);
+      const config = { mediaType: 'application/vnd.oci.image.config.v1+json', digest, size: body.length };
+      const manifest = JSON.stringify({ schemaVersion: 2, mediaType, config, layers: [] });
+      await send('PUT', '/v2/default/aged/manifests/latest', manifest, mediaType);
+    };
+    for (let index = 0; index < 13; index++) await push(index);
+    const image = await admin.get(StoredImage, key);
+    const time = '2020-01-01T00:00:00Z';
+    const versions = image.versions.map((version) => ({ ...version, pushTime: time }));
+    await admin.update(StoredImage, { ...image, versions });
+    const application = await admin.create(Application, { metadata: key, spec: {} });
+    const releases = [
+      { number: 1, time, phase: 'Superseded' as const, images: [`aged@${versions.at(-1)!.digest}`] },
+    ];
+    await admin.updateStatus(Application, { ...application, status: { releases } });
+    const claim = await admin.get(PersistentVolumeClaim, {
+      namespace: 'kube-system',
+      name: 'image-registry',
+    });
+    const { local } = (await admin.get(PersistentVolume, { name: claim.spec.volumeName! })).spec;
+    const storage = join(local!.path, 'docker/registry/v2');
+    await execa('find', [join(storage, 'repositories'), '-exec', 'touch', '-d', time, '{}', '+']);
+    const isStored = (index: number): boolean => {
+      const hex = sha256Hex(configOf(index));
+      return existsSync(join(storage, 'blobs/sha256', hex.slice(0, 2), hex));
+    };
+    expect(isStored(1)).toBe(true);
+
+    // An API server applies the rule when it starts.
+    process.kill(cluster.parts.parts['apiserver']!.pid!, 'SIGKILL');
+    await eventually('the space is freed', () => !isStored(1));
+    expect([0, 2, 12].map(isStored)).toEqual([true, true, true]);
+    await push(13);
+    expect((await admin.get(StoredImage, key)).versions).toHaveLength(13);
   });
 });

@@ -73,7 +73,7 @@ async function remaining(namespace: string): Promise<number[]> {
 }
 
 beforeAll(async () => {
-  cluster = await testCluster({ controllers: [] });
+  cluster = await testCluster();
   const { client, clock } = cluster;
 
   await store('built', { count: 22 }, (index) => ({
