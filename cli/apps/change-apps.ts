@@ -14,7 +14,7 @@ import { parseAssignments } from '../../operations/apps/templates/parameters.ts'
 import { createFromTemplate, releaseTemplate } from '../../operations/apps/templates/release-template.ts';
 import { healthReader } from '../../operations/objects/health-reader.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { installForLocalNodes } from '../images/build-tools.ts';
+import { installForDeployer } from '../images/build-tools.ts';
 import { allLocalUrls, applicationUrls, localUrlsOf } from '../output/local-urls.ts';
 import { printServerWarning } from '../output/server-warning.ts';
 import { appAccess } from './app-context.ts';
@@ -74,11 +74,8 @@ export const createApp: CommandFunction<CreateOptions> = async (context, [name =
   if (options.previewSet && !branches) throw new UsageError('--preview-set requires --previews');
   const previewValues = options.previewSet && parseAssignments(options.previewSet, '--preview-set');
   const access = await appAccess(context, name);
-  await installForLocalNodes(context, ['git']);
-  // Only the deployer finds out whether the repository has anything to build.
-  await installForLocalNodes(context, ['build', 'registry']).catch(() =>
-    context.io.err('Warning: without these packages, the application cannot build images\n'),
-  );
+  const warning = await installForDeployer(context);
+  if (warning) context.io.err(`${warning}\n`);
   await createApplication(access, {
     source: { url, ref, paths, secretName, interval },
     values: set && values,

@@ -85,6 +85,8 @@ export interface GitRequest {
   values?: string[] | undefined;
   /** The patterns of the branches that get a preview. */
   previews?: string[] | undefined;
+  /** The values of the previews, which get none of `values`. */
+  previewValues?: string[] | undefined;
   username?: string | undefined;
   password?: string | undefined;
   sshKey?: string | undefined;

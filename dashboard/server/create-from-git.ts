@@ -24,12 +24,13 @@ export async function createFromGit(access: AppAccess & DeployerSetup, git: GitR
   const { url, ref, paths, previews: branches } = git;
   const namespaceError = dnsLabelError(namespace);
   if (namespaceError) throw invalid('namespace', namespaceError);
+  if (git.previewValues && !branches) throw invalid('git.previewValues', 'need at least one preview branch');
   const stringData = credentialsOf(git);
   const secretName = stringData ? credentialsSecretName(name) : git.secretName;
   const spec = {
     source: { url, ref, paths, secretName },
     values: valuesOf(git.values, 'git.values'),
-    previews: branches && { branches },
+    previews: branches && { branches, values: valuesOf(git.previewValues, 'git.previewValues') },
   };
   // Unlike the command, the form takes over no application, because its first release would prune the objects.
   if (await readApplication(access).catch(undefinedIfNotFound))

@@ -53,6 +53,7 @@ function readGit(git: unknown): GitRequest {
     paths: optionalTexts(fields, 'git.paths'),
     values: optionalTexts(fields, 'git.values'),
     previews: optionalTexts(fields, 'git.previews'),
+    previewValues: optionalTexts(fields, 'git.previewValues'),
     username: optionalText(fields, 'git.username'),
     password: optionalText(fields, 'git.password'),
     sshKey: optionalText(fields, 'git.sshKey'),

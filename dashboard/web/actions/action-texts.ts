@@ -126,6 +126,7 @@ function gitFlags(git: GitRequest, application: string): string[] {
     '--set': git.values,
     '--secret': (git.password ?? git.sshKey) ? credentialsSecretName(application) : git.secretName,
     '--previews': git.previews,
+    '--preview-set': git.previewValues,
   };
   return Object.entries(flags).flatMap(([flag, values = []]) =>
     [values].flat().flatMap((value) => [flag, value]),

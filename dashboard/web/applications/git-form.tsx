@@ -93,6 +93,14 @@ export function GitForm() {
           help="Each matching branch is deployed into a namespace of its own. One pattern per line, such as feature/*."
           rows={2}
         />
+        {(git.previews ?? git.previewValues) && (
+          <Field
+            {...field('previewValues')}
+            label="Preview values"
+            help="Previews get these in place of the values above, one NAME=VALUE per line."
+            rows={2}
+          />
+        )}
         <Command text={commandOf(request)} />
         {outcome.message && <Notice type="error">{outcome.message}</Notice>}
         <div class="row">

@@ -24,6 +24,7 @@ const errorFields = {
   knownHosts: ['git.knownHosts'],
   secretName: ['git.secretName', 'spec.source.secretName'],
   previews: ['spec.previews.branches'],
+  previewValues: ['git.previewValues', 'spec.previews.values'],
 } satisfies Record<string, string[]>;
 
 export type GitField = keyof typeof errorFields;
@@ -40,6 +41,7 @@ export function gitRequestOf(typed: GitTexts): GitRequest {
     paths: lines('paths'),
     values: lines('values'),
     previews: lines('previews'),
+    previewValues: lines('previewValues'),
     ...(credentials === 'token' && { username: text('username'), password: text('password') }),
     ...(credentials === 'ssh' && { sshKey: text('sshKey'), knownHosts: text('knownHosts') }),
     ...(credentials === 'secret' && { secretName: text('secretName') }),

@@ -92,11 +92,13 @@ test('if the dashboard is killed before it stores the token, the application nam
 
 test('an administrator deploys into a new namespace, with an SSH key, values and previews', async () => {
   const typed = { ...ssh, namespace: 'new', values: 'A=<b>$(x)=1\n\n B=', previews: 'feature/*\nfix/*' };
-  expect(await submit({ ...typed, password: 'typed before' }, 'admin')).toMatchObject({ status: 200 });
+  expect(
+    await submit({ ...typed, previewValues: 'A=test', password: 'typed before' }, 'admin'),
+  ).toMatchObject({ status: 200 });
   expect((await rig.read('new')).spec).toMatchObject({
     source: { url: ssh.url, secretName: secretKey.name },
     values: { A: '<b>$(x)=1', B: '' },
-    previews: { branches: ['feature/*', 'fix/*'] },
+    previews: { branches: ['feature/*', 'fix/*'], values: { A: 'test' }, isolated: true },
   });
   expect((await rig.client.get(Secret, { ...secretKey, namespace: 'new' })).data).toEqual({
     'ssh-privatekey': btoa(ssh.sshKey),
@@ -138,6 +140,7 @@ test('each invalid input is reported at its field, and nothing is created', asyn
     [{ name: 'x'.repeat(60) }, { name: 'characters' }],
     [{ namespace: 'My_Team' }, { namespace: 'must' }],
     [{ values: 'A=1\nB' }, { values: 'NAME=VALUE, not "B"' }],
+    [{ previewValues: 'A=1' }, { previewValues: 'need at least one preview branch' }],
     [{ url: ssh.url }, { credentials: 'the URL uses SSH' }],
     [{ ...ssh, url: 'https://git.example/shop' }, { credentials: 'can be an SSH key only' }],
     [{ ...token, url: 'git://git.example/shop' }, { credentials: 'can be a token only' }],
