@@ -87,7 +87,7 @@ export function controllersCommand(): Command {
     )
     .option(
       '--notify-addresses <ranges>',
-      'address ranges to unblock for notifications (spec.notify) and Probe checks, such as 127.0.0.0/8,::1; by default, loopback addresses, link-local addresses and node IPs are blocked',
+      'address ranges to unblock for notifications (spec.notify), Probe checks and the Git servers of idle applications, such as 127.0.0.0/8,::1; by default, loopback addresses, link-local addresses and node IPs are blocked',
     )
     .option(
       '--use-cluster-ips',

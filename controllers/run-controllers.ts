@@ -26,6 +26,7 @@ import { addControllers } from './add-controllers.ts';
 import { previewNetworkController } from './applications/previews/network.ts';
 import { previewController } from './applications/previews/reconcile.ts';
 import { applicationController } from './applications/reconcile.ts';
+import { deployerSleepController } from './applications/sleep/reconcile.ts';
 import { jobAutoscalerController } from './autoscaling/horizontal-autoscaler/job-autoscaler.ts';
 import { autoscalerController } from './autoscaling/horizontal-autoscaler/reconcile.ts';
 import { scaleFromZeroController } from './autoscaling/horizontal-autoscaler/scale-from-zero.ts';
@@ -160,6 +161,7 @@ const controllers = (
   cronWorkflowController,
   backfillController,
   applicationController,
+  deployerSleepController({ allowed: alerts?.allowed, useClusterIps: alerts?.useClusterIps }),
   previewController(),
   previewNetworkController,
   jobPlacementController(members),

@@ -25,12 +25,12 @@ export class TokenBuckets {
   }
 
   /** Takes a token from the source's bucket. Returns false if the bucket is empty. */
-  take(source: string): boolean {
+  take(source: string, count = 1): boolean {
     const nowMs = this.#clock.monotonicMs();
     const { tokens, atMs } = this.#buckets.get(source) ?? { tokens: this.#burst, atMs: nowMs };
     const available = Math.min(this.#burst, tokens + (nowMs - atMs) / this.#refillMs);
-    const taken = available >= 1;
-    this.#buckets.set(source, { tokens: taken ? available - 1 : available, atMs: nowMs });
+    const taken = available >= count;
+    this.#buckets.set(source, { tokens: taken ? available - count : available, atMs: nowMs });
     return taken;
   }
 }

@@ -46,6 +46,7 @@ install "$tools/coredns" coredns=1.8.4
 install "$tools/opentofu" opentofu=1.11.5 terraform-provider-kubernetes=3.1.0
 install "$tools/valkey" valkey-server=9.0.3
 install "$tools/postgresql" postgresql=17.10
+install "$tools/openssh" openssh=10.5p1
 install "$tools/actionlint" actionlint=1.7.12
 if command -v micromamba >/dev/null && [ "$(uname -m)" = x86_64 ]; then
   node build.mjs

@@ -202,6 +202,19 @@ async function deletedTasks(
   return endedTasks(session, wanted, { from, present, signal: context.signal });
 }
 
+const sleepHistoryMs = 24 * 3_600_000;
+const maxTasksBeforeSleep = 5;
+
+/** Returns the last tasks of a job that has scaled to zero, unless the user has named a time. */
+async function tasksBeforeSleep({ context, session, query, options }: LogCall, job: string): Promise<Task[]> {
+  if ((options.cluster ?? query.sinceSeconds ?? query.sinceTime) !== undefined) return [];
+  const { spec, status } = await session.client.get(Job, { namespace: session.namespace, name: job });
+  if (spec.scale?.min !== 0 || !status.scale?.lastScaleTime) return [];
+  const from = Date.parse(status.scale.lastScaleTime) - sleepHistoryMs;
+  const ended = await endedTasks(session, { job }, { from, present: [], signal: context.signal });
+  return ended.slice(-maxTasksBeforeSleep);
+}
+
 /**
  * Prints the logs of a deleted task. This can fail if the task's node has removed the logs, or if the node
  * itself has been deleted. Such a failure does not prevent other logs from being printed.
@@ -241,6 +254,7 @@ async function showTasks(call: LogCall, scope: TaskSet): Promise<number> {
   // If no job has the given name, look for a deleted task with that name.
   if (job !== undefined && items.length + gone.length === 0)
     gone = await deletedTasks(call, { name: job }, []);
+  if (job !== undefined && items.length + gone.length === 0) gone = await tasksBeforeSleep(call, job);
   if (items.length + gone.length === 0) throw new ApiError('NotFound', 'no tasks found to show logs for');
   let code: number = exitCodes.ok;
   for (const task of gone) code = Math.max(code, await showDeletedTask(call, task, printer));

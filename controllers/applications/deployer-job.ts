@@ -12,6 +12,10 @@ import type { Draft } from '../../client/client.ts';
 const user = 65534;
 const workDirectory = '/work';
 
+export function isDeployerOf(job: Job, { metadata }: Application): boolean {
+  return job.metadata.labels?.[deployerLabel] === metadata.uid;
+}
+
 /** The task has no image and no privileges. The node provides Gantry's program, git, Helm and Kustomize. */
 export function deployerJob(application: Application): Draft<Job> & Pick<Job, 'apiVersion' | 'kind'> {
   const { namespace, name, uid = '' } = application.metadata;

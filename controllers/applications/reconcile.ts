@@ -3,11 +3,7 @@
  * a deleted application. It never reads a repository, and applies nothing that a user wrote (design 0118).
  */
 
-import {
-  applicationFinalizer,
-  deployerLabel,
-  deployerName,
-} from '../../api/kinds/applications/application-names.ts';
+import { applicationFinalizer, deployerName } from '../../api/kinds/applications/application-names.ts';
 import { conditionTypes } from '../../api/kinds/applications/application-state.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { apiVersionOf, names } from '../../api/kinds/names.ts';
@@ -24,10 +20,11 @@ import {
 import { messageOf } from '../../lib/errors.ts';
 import { someNames } from '../../lib/name-list.ts';
 import { ignoringChanges, isApiRejection } from '../toolkit/ignoring-changes.ts';
-import { deployerJob } from './deployer-job.ts';
+import { deployerJob, isDeployerOf } from './deployer-job.ts';
 import { deleteReleaseSecrets } from './release-secrets.ts';
 import { isEditable, type RemovalContext, removeObjects } from './remove-objects.ts';
 import { reportProblem } from './report-problem.ts';
+import { scaleDeployer } from './sleep/scale-deployer.ts';
 
 export const applicationController: ControllerDefinition = controller(Application)
   .owns(Job)
@@ -47,11 +44,8 @@ async function reconcileApplication(
   if (!spec.source && job && isDeployerOf(job, application)) await deleteJob(job, context);
   const problem = spec.source && (await ensureDeployer(application, job, context));
   await reportProblem(context, application, { type: conditionTypes.deployer, problem });
-  return problem && { requeueAfterMs: retryMs };
-}
-
-function isDeployerOf(job: Job, { metadata }: Application): boolean {
-  return job.metadata.labels?.[deployerLabel] === metadata.uid;
+  if (problem) return { requeueAfterMs: retryMs };
+  return spec.source && job ? scaleDeployer(application, job, context) : undefined;
 }
 
 async function deleteJob({ metadata }: Job, { client }: ReconcileContext): Promise<void> {

@@ -7,6 +7,7 @@ import type { RevertedFix } from './reverted-fixes.ts';
 
 /** The functions that world/external-programs.ts replaces. All other code is the product's own. */
 const modelled: Record<string, string[]> = {
+  'controllers/applications/sleep/check.ts': ['haveRefsChanged'],
   'controllers/networking/ingress/proxy/self-signed.ts': ['selfSigned'],
   'controllers/toolkit/operator-program.ts': ['programProblem', 'runProgram'],
   'nodeagent/command.ts': ['tryCommand'],

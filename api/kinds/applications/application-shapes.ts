@@ -179,6 +179,22 @@ const commitStatusShape = closedObject({
   posted: flag('Whether the Git server has accepted the status.'),
 });
 
+const idleShape = describedObject(
+  'What the deployer saw when it had nothing to do. The controllers stop its task while they see the same, and remove this field to wake it.',
+  {
+    application: text("A digest of the application's spec, annotations and status."),
+    objects: text("A digest of the versions of the application's objects, Secrets and previews."),
+    refs: text('A digest of the commits in the repository.'),
+    wakeTime: optional(time('When the deployer has work again, such as trying a rejected commit.')),
+    asleep: optional(
+      describedObject('Set by the controllers once they check the repository in place of the deployer.', {
+        since: time('When the deployer was allowed to sleep.'),
+        template: text("A digest of the task template of the deployer's job. A change wakes the deployer."),
+      }),
+    ),
+  },
+);
+
 const statusShape = describedObject(
   'The releases and objects of the application. Set by its deployer, or by gantry apply.',
   {
@@ -203,6 +219,10 @@ const statusShape = describedObject(
         'Identifies the last commit and settings that the deployer tried, so that it tries them only once.',
       ),
     ),
+    rejections: optional(
+      count('How often the last commit was rejected. The pauses between tries grow with it.'),
+    ),
+    idle: optional(idleShape),
     acceptedRequest: optional(
       text('The last value of the annotation gantry.dev/request that the deployer acted on.'),
     ),

@@ -1,6 +1,7 @@
 /**
  * The evidence that an application's deployer still checks its repository (R13). A deployer that hangs, or that has
- * lost its permissions or its route to the API server, keeps running and cannot report the problem. Pure functions.
+ * lost its permissions or its route to the API server, keeps running and cannot report the problem. While a
+ * deployer sleeps, the controller that checks the repository for it records the heartbeat. Pure functions.
  */
 import { durationMs } from '../../../lib/duration.ts';
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
@@ -18,7 +19,7 @@ const heartbeatMs = 120_000;
 /** Covers `heartbeatMs`, a slow Git server and a restart of the deployer. */
 const graceMs = 300_000;
 
-const heartbeatOf = ({ conditions }: ApplicationStatus): string | undefined =>
+export const heartbeatOf = ({ conditions }: ApplicationStatus): string | undefined =>
   conditionOf(conditions, conditionTypes.source)?.lastHeartbeatTime;
 
 /** Returns the condition that records a successful check of the repository. */

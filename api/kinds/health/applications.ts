@@ -7,7 +7,8 @@ import { type Health, health, isProblem, withSince, worstFirst } from '../../met
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { deployerName } from '../applications/application-names.ts';
 import { conditionTypes, currentRelease, releaseName } from '../applications/application-state.ts';
-import { overdueCheck } from '../applications/deployer-heartbeat.ts';
+import { heartbeatOf, overdueCheck } from '../applications/deployer-heartbeat.ts';
+import { sleepStateOf } from '../jobs/deployer-scale.ts';
 import { groupKindOf, isCustomKind, storedReference, templateHolderOf, traitsOf } from '../names.ts';
 import { Application, Job, type Resource, Service } from '../resources.ts';
 import { resourcesWith } from '../resources-by-trait.ts';
@@ -152,7 +153,7 @@ export function applicationHealth(application: Application, related: Related, he
   return health('Healthy', 'Running', current ? `${releaseName(current)} is running` : '');
 }
 
-/** Returns undefined if the deployer runs, and has released the newest commit. */
+/** Returns undefined if the deployer runs or sleeps, and has released the newest commit. */
 function deliveryHealth(application: Application, related: Related, healthOf: HealthOf): Health | undefined {
   const { metadata, status } = application;
   const name = deployerName(metadata.name);
@@ -168,8 +169,10 @@ function deliveryHealth(application: Application, related: Related, healthOf: He
     [`${conditionTypes.previews}=False`]: 'Degraded',
     [`${conditionTypes.commitStatus}=False`]: 'Degraded',
   });
+  // The controllers then check the repository, and record the heartbeat.
+  const isAsleep = job && sleepStateOf(job) && ofDeployer?.reason === 'ScaledToZero' && heartbeatOf(status);
   const isStopped = ofDeployer
-    ? ofDeployer.state === 'Suspended'
+    ? ofDeployer.state === 'Suspended' && !isAsleep
     : related.objects && status.observedGeneration;
   if (isStopped && !isProblem(reported)) {
     const message = `job/${name} is not running, so the repository is not checked`;

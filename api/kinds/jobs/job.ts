@@ -48,6 +48,7 @@ import { specWarnings } from '../tasks/task-warnings.ts';
 import { policyFields } from './batch-policies.ts';
 import { policyCauses } from './batch-policy-rules.ts';
 import { withClaims } from './claim-names.ts';
+import { sleepStateOf } from './deployer-scale.ts';
 import { distributedCauses, distributedShape, distributedStatusShape } from './distributed.ts';
 import { afterCauses, afterShape, releasedShape } from './job-after.ts';
 import { jobDataCauses, jobDataFields } from './job-data.ts';
@@ -313,9 +314,11 @@ export const jobKind = defineKind<Job>({
     specReplicas: (job) => job.spec.parallelism ?? desiredTaskCount(job),
     statusReplicas: ({ status }) => status.replicas ?? 0,
     selector: ({ metadata }) => `${jobNameLabel}=${metadata.name}`,
-    refusal: ({ spec: { scale } }) =>
-      scale &&
-      `the job is autoscaled between ${scale.min} and ${scale.max} tasks; change or remove spec.scale instead`,
+    // The application controller removes the scale of a deployer whose replicas a user sets.
+    refusal: ({ metadata, spec: { scale } }) =>
+      scale && !sleepStateOf({ metadata, spec: { scale } })
+        ? `the job is autoscaled between ${scale.min} and ${scale.max} tasks; change or remove spec.scale instead`
+        : undefined,
     withReplicas: (job, replicas) => ({
       ...job,
       spec: { ...job.spec, ...(job.spec.type === 'Batch' ? { parallelism: replicas } : { replicas }) },

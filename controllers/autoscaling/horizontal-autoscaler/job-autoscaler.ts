@@ -4,6 +4,7 @@
  * controller creates and deletes the tasks.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { sleepStateOf } from '../../../api/kinds/jobs/deployer-scale.ts';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount, isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { CustomResourceDefinition, Job, Service, Task } from '../../../api/kinds/resources.ts';
@@ -105,10 +106,13 @@ async function reconcileSize(
     atMs,
     nowMs: clock.now(),
     history: memory.histories.of(key, current, atMs),
-    canWake: context
-      .cache(Service)
-      .list(job.metadata.namespace)
-      .some((service) => canWake(service, job)),
+    // The application controller wakes a deployer that has no Service.
+    canWake:
+      sleepStateOf(job) !== undefined ||
+      context
+        .cache(Service)
+        .list(job.metadata.namespace)
+        .some((service) => canWake(service, job)),
   });
   await write(job, size, context, memory);
   const { replicas, reason } = size.scale;

@@ -1,8 +1,7 @@
 /** Runs one check of a Probe's target (HTTP, TCP, gRPC or DNS) as a client would, and reports the result. */
 import type { IncomingMessage } from 'node:http';
-import { connect, isIP, type LookupFunction } from 'node:net';
+import { connect } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { promisify } from 'node:util';
 import type { Probe } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -10,7 +9,7 @@ import { messageOf } from '../../../lib/errors.ts';
 import { connectOptions } from '../../../lib/outbound/connect-options.ts';
 import { readUpTo } from '../../../lib/read-all.ts';
 import { sanitizeOutput } from '../../autoscaling/node-pool/provider/request.ts';
-import { type Outgoing, sendGuarded } from '../../toolkit/outgoing/outgoing.ts';
+import { guardedEndpoint, type Outgoing, sendGuarded } from '../../toolkit/outgoing/outgoing.ts';
 import { checkDns } from './check-dns.ts';
 
 export interface CheckResult {
@@ -101,24 +100,13 @@ async function checkGrpc(
   { host, port, service = '' }: NonNullable<Probe['spec']['grpc']>,
   { outgoing, signal }: CheckDependencies,
 ): Promise<string | undefined> {
-  const target = outgoing.targetOf(host, port) ?? {
-    address: await addressOf(host, outgoing.lookupFor(port)),
-    port,
-  };
+  const target = await guardedEndpoint(outgoing, { host, port }, signal);
   const { checkGrpcHealth } = await import('../../../client/transport/grpc-health.ts');
-  const place = target.address.includes(':') ? `[${target.address}]` : target.address;
+  const place = target.host.includes(':') ? `[${target.host}]` : target.host;
   const status = await checkGrpcHealth({ address: `${place}:${target.port}`, service }, signal);
   return status === 'SERVING'
     ? undefined
     : `the gRPC health status of ${service || 'the server'} is ${status}`;
-}
-
-/**
- * Resolves the host with `lookup`, a DNS lookup function that rejects forbidden addresses. If the gRPC
- * library were given the host name, it would resolve the name itself and bypass that check.
- */
-async function addressOf(host: string, lookup: LookupFunction): Promise<string> {
-  return isIP(host) ? host : ((await promisify(lookup)(host, {})) as string);
 }
 
 type HttpSpec = NonNullable<Probe['spec']['http']>;

@@ -4,7 +4,8 @@
  * addresses that only the control plane may reach (SSRF).
  */
 import type { IncomingMessage } from 'node:http';
-import type { LookupFunction } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
+import { promisify } from 'node:util';
 import { isolatedFromLabel } from '../../../api/kinds/applications/preview-isolation.ts';
 import { selects } from '../../../api/kinds/networking/policies/isolation.ts';
 import { ownAddresses } from '../../../api/kinds/networking/policies/peer-groups.ts';
@@ -24,8 +25,9 @@ import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Caches } from '../../../client/controller.ts';
 import { AddressGuard, type AddressGuardOptions } from '../../../lib/address-guard.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { unlessAborted } from '../../../lib/linked-abort.ts';
 import { type OutboundRequest, sendOutbound } from '../../../lib/outbound/request.ts';
-import { endpointOf } from '../../../lib/outbound/route.ts';
+import { type Endpoint, endpointOf } from '../../../lib/outbound/route.ts';
 import { type AddressAndPort, forwardingOf } from './service-endpoints.ts';
 import { clusterIpOf, listensAt, serviceTarget, type Target } from './service-target.ts';
 
@@ -145,6 +147,18 @@ export async function sendGuarded(
     guard: { lookup: lookupFor(port), isInCluster },
     endpoint: target && { host: target.address, port: target.port },
   });
+}
+
+/** Returns an allowed IP address and its port, for a client that would otherwise resolve the name without the guard. */
+export async function guardedEndpoint(
+  { targetOf, lookupFor }: Outgoing,
+  { host, port }: Endpoint,
+  signal: AbortSignal,
+): Promise<Endpoint> {
+  const target = targetOf(host, port);
+  if (target) return { host: target.address, port: target.port };
+  if (isIP(host)) return { host, port };
+  return { host: (await unlessAborted(promisify(lookupFor(port))(host, {}), signal)) as string, port };
 }
 
 /**

@@ -26,6 +26,11 @@ export function attemptOf({ spec }: Application, commit: string): string {
   return `${commit}/${sha256Hex(sortedJson([spec.source?.paths, spec.values ?? {}]), 8)}`;
 }
 
+export function isRejected({ status }: Application, { commit }: Head): boolean {
+  const last = status.releases?.at(-1);
+  return last?.phase === 'Rejected' && last.commit === commit && last.restores === undefined;
+}
+
 /**
  * A commit is tried once, so that a release that failed or was rolled back does not return. A commit that was rejected
  * changed nothing, and may have failed for a passing reason, so it is tried again when `isRetryDue`.
@@ -37,11 +42,12 @@ export function decideStep(application: Application, known: Head | undefined, is
     return { type: 'rollBack', release: request.release, request: request.text };
   const head = known?.generation === metadata.generation ? known : undefined;
   if (head) {
-    const last = status.releases?.at(-1);
-    const isRejected =
-      last?.phase === 'Rejected' && last.commit === head.commit && last.restores === undefined;
     const isAsked = request !== undefined && request.text === head.request;
-    if (isAsked || status.attempted !== attemptOf(application, head.commit) || (isRejected && isRetryDue))
+    if (
+      isAsked ||
+      status.attempted !== attemptOf(application, head.commit) ||
+      (isRetryDue && isRejected(application, head))
+    )
       return { type: 'deploy', head, request: isAsked ? request.text : undefined };
   }
   const release = status.releases?.find(isActive);

@@ -53,8 +53,11 @@ runProcess(async () => {
     clientWith: (onWarning) => client.withWarningHandler(onWarning),
     env,
     onLog,
-  }).start();
-  const server = webhookServer({ secret: () => deployer.webhookSecret, onPush: () => deployer.wake() });
+  });
+  // The request that woke the deployer is waiting for the port. The first check reports an error here.
+  await deployer.readWebhookSecret().catch(() => {});
+  deployer.start();
+  const server = webhookServer({ secret: () => deployer.webhookSecret, onPush: () => deployer.acceptPush() });
   await once(server.listen(webhookPort), 'listening');
   await ended;
   server.close().closeAllConnections();

@@ -17,7 +17,8 @@ const maxBodyBytes = 25 * 1024 ** 2;
 export interface WebhookOptions {
   /** Returns the shared secret, or undefined until it has been read. */
   secret(): string | undefined;
-  onPush(): void;
+  /** The response waits for this. */
+  onPush(): unknown;
 }
 
 export function webhookServer({ secret, onPush }: WebhookOptions): Server {
@@ -45,7 +46,7 @@ export function webhookServer({ secret, onPush }: WebhookOptions): Server {
       )
     )
       return [401, "the signature is missing or wrong; set the webhook's secret to that of the application"];
-    onPush();
+    await onPush();
     return [202, 'checking the repository'];
   };
   return createServer({ requestTimeout: 30_000, headersTimeout: 30_000 }, (request, response) => {

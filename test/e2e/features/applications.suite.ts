@@ -117,6 +117,34 @@ export function applicationsSuite(cluster: LocalCluster): void {
       );
     }, 600_000);
 
+    it('holds no task while it is idle, and wakes for a webhook', async () => {
+      const team = await TestNamespace.create(cluster, 'idle');
+      const git = await server.repository('idle');
+      const push = (level: string) =>
+        git.push({
+          'app.json': {
+            apiVersion: 'v1',
+            kind: 'ConfigMap',
+            metadata: { name: 'settings' },
+            data: { level },
+          },
+        });
+      await push('1');
+      await team.output('app', 'create', 'shop', '--git', git.url, '--interval=1h');
+      await team.output('expose', 'job/shop-deployer', '--host', 'idle.example');
+      const secret = atob((await team.get<Secret>('secret', 'shop-webhook')).data!['secret']!);
+      await team.waitFor('job/shop-deployer', 'jsonpath={.status.scale.replicas}=0');
+      await eventually('the task is gone', async () => (await team.list('tasks')).length === 0);
+      expect(await team.output('why', 'application/shop')).toMatch(/^application\/shop is Healthy/);
+      await eventually('the log of the last task is kept', async () =>
+        (await team.output('logs', 'job/shop-deployer')).includes('starting release 1'),
+      );
+
+      await push('2');
+      expect(await send('idle.example', { 'x-gitlab-token': secret }, '{}')).toMatch(/^202/);
+      await team.waitFor('configmap/settings', 'jsonpath={.data.level}=2');
+    }, 600_000);
+
     it('waits for a staged release, and takes the other services back with it', {
       tags: ['release'],
       timeout: 600_000,

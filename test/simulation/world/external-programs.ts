@@ -3,6 +3,8 @@
  * in place of the originals that test/simulation/bundle.ts lists.
  */
 
+import { refsDigest } from '../../../api/kinds/applications/idle-digests.ts';
+import type { Application } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { MachineRequest } from '../../../controllers/autoscaling/node-pool/provider/request.ts';
 import type { ProgramCall, ProgramResult } from '../../../controllers/toolkit/operator-program.ts';
@@ -61,6 +63,23 @@ export async function runProgram({ input }: ProgramCall): Promise<ProgramResult>
   else if (world.machine(name)?.isGone !== false) world.addMachine(name, labels);
   await delayBetween(200, 5000);
   return { ok: true, text: '' };
+}
+
+/** The controllers' request to the Git server for a sleeping deployer. */
+export async function haveRefsChanged(application: Application): Promise<boolean> {
+  const { world } = machine();
+  const prefix = `${application.metadata.namespace}/`;
+  await delayBetween(5, 300);
+  if (!world.reaches('git')) throw new Error('the Git server is unavailable');
+  const branches = new Map(
+    [...world.branches].flatMap(([key, { commit }]) =>
+      key.startsWith(prefix) ? [[key.slice(prefix.length), commit] as const] : [],
+    ),
+  );
+  const followed = { ref: 'refs/heads/main', commit: branches.get('main') ?? '' };
+  branches.delete('main');
+  trace.count('check for a sleeping deployer');
+  return refsDigest(application, { followed, branches }) !== application.status.idle?.refs;
 }
 
 /** git, with a repository for each tenant. */
