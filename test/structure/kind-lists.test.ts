@@ -19,9 +19,9 @@ const allowed = {
   'api/kinds/history/measurements.ts': 'the released values of a query parameter',
   'api/kinds/resources.ts': 'the table of resources itself',
   'api/kinds/workloads/pod-template.ts': 'the owners whose templates may predate a validation rule',
-  'controllers/applications/sleep/check.ts': 'kinds that are cached anyway; any other is read with a request',
   'api/server/access/add-on-roles.ts': 'roles that Kubernetes defines',
   'api/server/protobuf/message-table.ts': 'messages that Kubernetes defines',
+  'controllers/applications/sleep/check.ts': 'kinds that are cached anyway; any other is read with a request',
   'controllers/networking/gateway/features.ts': 'features that the Gateway API defines',
   'controllers/networking/gateway/listeners.ts': 'protocols that the Gateway API defines',
 };
