@@ -22,7 +22,7 @@ import { type DesiredObject, withManifestPosition } from '../../apply/manifest-o
 import { waitForObject } from '../../objects/object-wait.ts';
 import { type AppAccess, readApplication } from '../app-access.ts';
 import { prune, removalContext, shownMember } from '../prune.ts';
-import { isLeaving, listLiveWork, taskSpecsIn } from './live-work.ts';
+import { isLeaving, listLiveWork, taskSpecsIn, withoutNullFields } from './live-work.ts';
 import { isRestorable, isTemporary } from './object-roles.ts';
 
 /** Something that only one object can have. `text` identifies it within a namespace, and names it in messages. */
@@ -88,7 +88,7 @@ function runsTasks(kind: Pick<AnyObject, 'apiVersion' | 'kind'>): boolean {
 
 /** A run, such as a migration or a backup, shares a volume on purpose, and ends by itself. */
 function exclusivesOf(object: AnyObject): Exclusive[] {
-  if (isKind(object, Service)) return serviceExclusives(object);
+  if (isKind(object, Service)) return serviceExclusives(withoutNullFields(object));
   const isRunning = runsTasks(object) && !isTemporary(object) && valueAt(object, 'spec.replicas') !== 0;
   return isRunning ? taskExclusives(object) : [];
 }
@@ -258,7 +258,7 @@ async function waitForPredecessors(
 export async function handOverHostNames(access: AppAccess, wanted: readonly AnyObject[]): Promise<void> {
   const hostsOf = (object: AnyObject): string[] => {
     if (!isKind(object, Ingress)) return [];
-    const { rules = [], defaultBackend } = object.spec ?? {};
+    const { rules = [], defaultBackend } = withoutNullFields(object.spec) ?? {};
     const hosts = [...rules.map(({ host = '' }) => host), ...(defaultBackend ? [''] : [])];
     return hosts.map((host) => `${object.metadata.namespace}/${host}`);
   };

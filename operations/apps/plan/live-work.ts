@@ -12,15 +12,24 @@ import { undefinedIf } from '../../../api/meta/api-error.ts';
 import { valueAt } from '../../../api/meta/field-path.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
 import type { RemovalContext } from '../../../controllers/applications/remove-objects.ts';
+import { isJsonObject } from '../../../lib/json.ts';
 import { isRun } from './object-roles.ts';
 
 /** Owner references are input, and can form a cycle. */
 const maxOwnerDepth = 8;
 
+/** The API server treats null as unset, and a template leaves null behind for a key such as `initContainers:` without items. */
+export function withoutNullFields<T>(value: T): T {
+  if (Array.isArray(value)) return value.filter((item) => item !== null).map(withoutNullFields) as T;
+  if (!isJsonObject(value)) return value;
+  const entries = Object.entries(value).filter(([, item]) => item !== null);
+  return Object.fromEntries(entries.map(([key, item]) => [key, withoutNullFields(item)])) as T;
+}
+
 /** Returns the specs of the tasks that an object stands for or creates. */
 export function taskSpecsIn(object: AnyObject): TemplateSpec[] {
   const { template } = traitsOf(object);
-  const spec = template && valueAt(object, template.path);
+  const spec = template && withoutNullFields(valueAt(object, template.path));
   if (!template || !spec) return [];
   if (template.type === 'Task') return [spec as TemplateSpec];
   const jobs = template.type === 'Workflow' ? jobSpecsIn(spec, '').map((job) => job.spec) : [spec];

@@ -185,6 +185,15 @@ describe('a renamed object', () => {
 });
 
 // Public case 75
+test('a list that a template has left empty counts as unset', async () => {
+  const containers = [{ name: 'main', image: 'shop:1', ports: null, volumeMounts: null }];
+  const web = service('web', '', { template: { spec: { containers, initContainers: null, volumes: null } } });
+  const address = object('v1', 'Service', 'address', { spec: { ports: [{ port: 80 }], externalIPs: null } });
+  const route = object('networking.k8s.io/v1', 'Ingress', 'route', { spec: { rules: null } });
+  expect(await release(web, address)).toMatchObject({ phase: 'Succeeded' });
+  await expect(handOverHostNames(accessOf(), [route])).resolves.toBeUndefined();
+});
+
 test('a ConfigMap is pruned only once no task uses it', async () => {
   const generated = (name: string) => object('v1', 'ConfigMap', name);
   await release(generated('settings-1'));
