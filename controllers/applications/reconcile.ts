@@ -21,7 +21,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { someNames } from '../../lib/name-list.ts';
 import { ignoringChanges, isApiRejection } from '../toolkit/ignoring-changes.ts';
 import { deployerJob, isDeployerOf } from './deployer-job.ts';
-import { deleteReleaseSecrets } from './release-secrets.ts';
+import { deleteHelmRecords, deleteReleaseSecrets } from './release-secrets.ts';
 import { isEditable, type RemovalContext, removeObjects } from './remove-objects.ts';
 import { reportProblem } from './report-problem.ts';
 import { scaleDeployer } from './sleep/scale-deployer.ts';
@@ -94,6 +94,7 @@ async function finalize(application: Application, context: ReconcileContext): Pr
   const own = objects.filter((member) => isEditable(member, application));
   await removeObjects({ client, resourceOf: builtinResourceOf }, application, own);
   await deleteReleaseSecrets(client, application);
+  await deleteHelmRecords(client, application);
   const left = objects.filter((member) => !own.includes(member)).map(({ kind, name }) => `${kind} ${name}`);
   if (left.length > 0) {
     const message = `the controller deletes only what the role edit may delete, and leaves ${someNames(left)}`;

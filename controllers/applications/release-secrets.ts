@@ -1,4 +1,4 @@
-/** Deletes the Secrets that hold the objects of an application's releases. */
+/** Deletes the Secrets that hold the releases of an application: Gantry's own, and Helm's. */
 import type { Release } from '../../api/kinds/applications/application-shapes.ts';
 import { releaseSecretName } from '../../api/kinds/applications/application-state.ts';
 import { type Application, Secret } from '../../api/kinds/resources.ts';
@@ -16,4 +16,15 @@ export async function deleteReleaseSecrets(
     await client
       .delete(Secret, { namespace, name: releaseSecretName(application, number) })
       .catch(undefinedIfNotFound);
+}
+
+/** Selects the Secrets in which Helm records the revisions of a release. */
+export const helmRecordSelector = (name: string): string => `owner=helm,name=${name}`;
+
+/** Leaves a Helm release of the same name alone, unless the application has taken it over. */
+export async function deleteHelmRecords(client: Client, { metadata, status }: Application): Promise<void> {
+  if (!status.releases?.some(({ helmRevision }) => helmRevision !== undefined)) return;
+  const { namespace, name } = metadata;
+  const { items } = await client.list(Secret, { namespace, labelSelector: helmRecordSelector(name) });
+  for (const secret of items) await client.delete(Secret, secret.metadata).catch(undefinedIfNotFound);
 }

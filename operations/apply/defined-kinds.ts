@@ -27,11 +27,12 @@ export function definedKind(
   return ofKind(
     apiVersion,
     kind,
-    manifests.flatMap(({ object }) => resourcesOf(object)),
+    manifests.flatMap(({ object }) => definedResources(object)),
   );
 }
 
-function resourcesOf(object: { kind: string; spec?: unknown }): ApiResource[] {
+/** Returns an API resource for each version of a CustomResourceDefinition, and none for another object. */
+export function definedResources(object: { kind: string; spec?: unknown }): ApiResource[] {
   if (object.kind !== 'CustomResourceDefinition') return [];
   const { group, names, scope, versions } = (object as Partial<CustomResourceDefinition>).spec ?? {};
   if (typeof group !== 'string' || typeof names?.kind !== 'string' || !Array.isArray(versions)) return [];

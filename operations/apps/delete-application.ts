@@ -7,7 +7,7 @@ import { isEditable, type Removal, removeObjects } from '../../controllers/appli
 import { waitForObject } from '../objects/object-wait.ts';
 import { type AppAccess, readApplication } from './app-access.ts';
 import { forget, keptText, removalContext, shownMember } from './prune.ts';
-import type { Wait } from './requests.ts';
+import { deleteWithHooks, type Wait } from './requests.ts';
 import { deleteKeptData, listKeptData } from './templates/kept-data.ts';
 
 /** Reports each object. `deleteVolumes` also works for an application that has already been deleted. */
@@ -30,13 +30,22 @@ export async function deleteApplication(
   const data = isFromTemplate ? await listKeptData(access) : [];
   for (const removal of removals)
     if (!data.some(({ shown }) => shown === shownMember(removal.member)))
-      onProgress(removal.outcome === 'kept' ? keptText(removal) : `${shownMember(removal.member)} deleted`);
+      onProgress(await outcomeText(access, removal));
   if (deleteVolumes) return deleteKeptData(access, data, wait);
   for (const { shown } of data) onProgress(`${shown} kept`);
   if (data.length > 0)
     onProgress(
       `A new application with the same name and template gets this data. To delete the data:\n  gantry app delete ${name} -n ${namespace} --delete-volumes`,
     );
+}
+
+/** Editors can list any object in the status, so one that was not deleted may never have been a member. */
+async function outcomeText(access: AppAccess, removal: Removal): Promise<string> {
+  if (removal.outcome === 'kept') return keptText(removal);
+  const { member } = removal;
+  const resource = removal.outcome === 'absent' ? await removalContext(access).resourceOf(member) : undefined;
+  const live = resource && (await access.client.get(resource, member).catch(undefinedIfNotFound));
+  return `${shownMember(member)} ${live ? 'left: it is not part of the application' : 'deleted'}`;
 }
 
 /** The controller deletes most of the objects, and this function the rest, with the user's permissions. */
@@ -46,19 +55,29 @@ async function deleteWithObjects(
   { timeoutMs }: Wait,
 ): Promise<Removal[]> {
   const { client, clock, signal } = access;
-  const { metadata, status } = application;
+  const { metadata, spec, status } = application;
   const members = status.objects ?? [];
   const context = removalContext(access);
   const options = { preconditions: { uid: metadata.uid }, propagationPolicy: 'Background' } as const;
   await client.delete(Application, metadata, { ...options, dryRun: true });
-  const others = members.filter((member) => !isEditable(member, application));
-  const removed = await removeObjects(context, application, others);
-  if (removed.length > 0 && metadata.deletionTimestamp === undefined)
-    await forget(
-      access,
-      removed.map(({ member }) => ({ member, outcome: 'absent' })),
+  const hasHooks =
+    metadata.deletionTimestamp === undefined && status.releases?.some((each) => each.deletionHooks);
+  const isDeleted =
+    hasHooks && spec.source !== undefined && (await deleteWithHooks(access, application, { timeoutMs }));
+  if (hasHooks && !isDeleted)
+    access.onProgress(
+      'Warning: the hooks for deletion do not run, because that takes a deployer of this version',
     );
-  await client.delete(Application, metadata, options);
+  if (!isDeleted) {
+    const others = members.filter((member) => !isEditable(member, application));
+    const removed = await removeObjects(context, application, others);
+    if (removed.length > 0 && metadata.deletionTimestamp === undefined)
+      await forget(
+        access,
+        removed.map(({ member }) => ({ member, outcome: 'absent' })),
+      );
+    await client.delete(Application, metadata, options);
+  }
   const waitingFor = `the deletion of application/${metadata.name}`;
   const target = { resource: Application, key: metadata };
   await waitForObject(client, target, (found) => !found, { clock, signal, timeoutMs, waitingFor });

@@ -15,6 +15,7 @@ import {
   releaseSecretName,
   uniqueMembers,
 } from '../../api/kinds/applications/application-state.ts';
+import { hookStagesOf } from '../../api/kinds/applications/sync-annotations.ts';
 import { type Application, Secret } from '../../api/kinds/resources.ts';
 import { uploadNamesIn } from '../../api/kinds/tasks/upload-volume.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
@@ -23,11 +24,16 @@ import type { Write } from '../../client/client.ts';
 import { deleteReleaseSecrets } from '../../controllers/applications/release-secrets.ts';
 import { decompressSync } from '../../lib/bounded-decompression.ts';
 import { InputLimitError, objectLimits, parseBoundedJson } from '../../lib/bounded-reader.ts';
+import { tryOrUndefined } from '../../lib/errors.ts';
 import { isJsonObject, sameJson } from '../../lib/json.ts';
+import { sumBy } from '../../lib/sum.ts';
 import { generatedManifest } from '../apply/manifest.ts';
 import { type DesiredObject, desiredObjects } from '../apply/manifest-objects.ts';
 import { type AppAccess, changeStatus } from './app-access.ts';
 import { isTemporary } from './apply-release.ts';
+import { runsOn } from './helm/chart-hooks.ts';
+import { withLiveReplicas } from './helm/chart-objects.ts';
+import type { StoredChart } from './helm/helm-program.ts';
 import { urlsOf } from './urls.ts';
 
 const keptReleases = 10;
@@ -40,11 +46,12 @@ const sharedProcessLimits = { depth, maxBytes: 16 * 1024 ** 2, values: 200_000, 
 
 export type Origin = Pick<
   Release,
-  'commit' | 'subject' | 'author' | 'template' | 'values' | 'notes' | 'restores' | 'warnings'
+  'commit' | 'subject' | 'author' | 'template' | 'values' | 'notes' | 'restores' | 'warnings' | 'helmRevision'
 >;
 
 export interface NewRelease {
   objects: readonly AnyObject[];
+  chart?: StoredChart | undefined;
   origin: Origin;
   /** Objects that belong to the application, although no release has listed them. */
   adopted?: readonly Member[];
@@ -55,18 +62,30 @@ export interface NewRelease {
 /** Adds a release that is under way, in place of any other that is. Returns the application, and the release. */
 export async function beginRelease(
   access: AppAccess,
-  { objects, origin, adopted = [], also }: NewRelease,
+  { objects, chart, origin, adopted = [], also }: NewRelease,
 ): Promise<{ application: Application; release: Release }> {
+  requireObjectLimit(objects);
   const text = JSON.stringify(objects);
-  const packed = brotliCompressSync(text, { params: { [constants.BROTLI_PARAM_QUALITY]: 6 } });
-  if (objects.length > maxObjects || packed.length > maxSecretBytes)
+  const data = { objects: pack(text), ...(chart && { chart: pack(JSON.stringify(chart)) }) };
+  const bytes = sumBy(Object.values(data), (packed) => Buffer.byteLength(packed, 'base64'));
+  if (bytes > maxSecretBytes)
     throw new ApiError(
       'BadRequest',
-      `a release is limited to ${maxObjects} objects and 1 MB after compression, and this one has ${objects.length} objects and ${(packed.length / 1e6).toFixed(1)} MB; divide the application`,
+      `a release is limited to 1 MB after compression, and this one has ${(bytes / 1e6).toFixed(1)} MB; divide the application`,
     );
+  const deletionHooks = [...objects, ...(chart?.otherHooks ?? [])].some(
+    (object) =>
+      runsOn(object, 'delete') ||
+      hookStagesOf(object).some((stage) => stage === 'PreDelete' || stage === 'PostDelete'),
+  );
   const images = pinnedImagesIn(text);
   const uploads = uploadNamesIn(text);
-  const fields = { ...origin, ...(images.length > 0 && { images }), ...(uploads.length > 0 && { uploads }) };
+  const fields = {
+    ...origin,
+    ...(deletionHooks && { deletionHooks }),
+    ...(images.length > 0 && { images }),
+    ...(uploads.length > 0 && { uploads }),
+  };
   const application = await addRelease(access, { ...fields, phase: 'Underway' }, (status, owner) => {
     for (const other of status.releases?.slice(0, -1) ?? []) if (isActive(other)) other.phase = 'Superseded';
     const members = [
@@ -85,11 +104,24 @@ export async function beginRelease(
       metadata,
       type: 'gantry.dev/release',
       immutable: true,
-      data: { objects: packed.toString('base64') },
+      data,
     };
     return [{ verb: 'create', resource: Secret, draft }];
   });
   return { application, release: application.status.releases!.at(-1)! };
+}
+
+/** Throws ApiError BadRequest. Call it before any work whose cost grows with the number of objects. */
+export function requireObjectLimit({ length }: readonly unknown[]): void {
+  if (length > maxObjects)
+    throw new ApiError(
+      'BadRequest',
+      `a release is limited to ${maxObjects} objects, and this one has ${length}; divide the application`,
+    );
+}
+
+function pack(json: string): string {
+  return brotliCompressSync(json, { params: { [constants.BROTLI_PARAM_QUALITY]: 6 } }).toString('base64');
 }
 
 function pinnedImagesIn(json: string): string[] {
@@ -204,6 +236,27 @@ export async function readRelease(
   );
 }
 
+/** Returns undefined if the release is no chart, or was recorded by a deployer that did not let Helm install it. */
+export async function readChart(
+  { client, namespace }: AppAccess,
+  application: Application,
+  release: number,
+): Promise<StoredChart | undefined> {
+  const name = releaseSecretName(application, release);
+  const packed = (await client.get(Secret, { namespace, name })).data?.['chart'];
+  if (packed === undefined) return undefined;
+  const { maxBytes, ...limits } = ownProcessLimits;
+  const chart = tryOrUndefined(() =>
+    parseBoundedJson(decompressSync('brotliDecompress', Buffer.from(packed, 'base64'), { maxBytes }), limits),
+  ) as Partial<StoredChart> | undefined;
+  if (typeof chart?.inputs === 'string' && typeof chart.notes === 'string' && isObjectList(chart.otherHooks))
+    return chart as StoredChart;
+  throw new ApiError(
+    'NotFound',
+    `the chart of release ${release} is lost, because secret/${name} is damaged`,
+  );
+}
+
 function isObjectList(value: unknown): value is AnyObject[] {
   const isObject = (item: Partial<AnyObject> | null): boolean =>
     typeof item?.apiVersion === 'string' && typeof item.kind === 'string' && isJsonObject(item.metadata);
@@ -234,5 +287,7 @@ export async function desiredOfRelease(
       text: `kind: ${object.kind}`,
     }),
   );
-  return desiredObjects(manifests, access, {});
+  const wanted = await desiredObjects(manifests, access, {});
+  const usesHelm = application.status.releases?.some(({ helmRevision }) => helmRevision !== undefined);
+  return usesHelm ? withLiveReplicas(access, wanted) : wanted;
 }

@@ -17,7 +17,7 @@ export interface Wait {
 
 const deployerCheckMs = 5000;
 
-/** Returns the request's text. `action` is `sync` or `rollback/NUMBER`. */
+/** Returns the request's text. `action` is `sync`, `rollback/NUMBER` or `delete`. */
 export async function sendRequest({ client, namespace, name }: AppAccess, action: string): Promise<string> {
   const request = `${action}/${randomUUID().slice(0, 8)}`;
   const body = { metadata: { annotations: { [requestAnnotation]: request } } };
@@ -80,4 +80,39 @@ export async function waitForRequest(
   const options = { clock, signal, timeoutMs, waitingFor: `application/${name}, whose deployer continues` };
   const target = { resource: Application, key: { namespace, name } };
   return (await waitForObject(client, target, isDone, options).finally(() => ended.abort()))!;
+}
+
+/**
+ * Asks the deployer to run the hooks for the deletion, and then to delete the application. Throws ApiError if a hook fails.
+ * Returns false if the deployer is too old for such a request.
+ */
+export async function deleteWithHooks(
+  access: AppAccess,
+  { metadata }: Application,
+  { timeoutMs }: Wait,
+): Promise<boolean> {
+  const { client, clock, signal, onProgress } = access;
+  const request = await sendRequest(access, 'delete');
+  let shown: string | undefined;
+  const isOver = (found: Application | undefined): boolean => {
+    const { progress = shown, acceptedRequest } = found?.status ?? {};
+    if (progress !== shown) onProgress(progress!);
+    shown = progress;
+    return !found || found.metadata.deletionTimestamp !== undefined || acceptedRequest === request;
+  };
+  const advice = `to skip the hooks, run 'kubectl delete application ${metadata.name} -n ${metadata.namespace}'`;
+  const waitingFor = `the deletion hooks of application/${metadata.name}, whose deployer continues; ${advice}`;
+  const found = await waitForObject(client, { resource: Application, key: metadata }, isOver, {
+    clock,
+    signal,
+    timeoutMs,
+    waitingFor,
+  });
+  if (!found || found.metadata.deletionTimestamp !== undefined) return true;
+  const last = found.status.releases?.at(-1);
+  if (last?.phase !== 'Rejected' || last.commit !== undefined) return false;
+  throw new ApiError(
+    'Conflict',
+    `application/${metadata.name} was not deleted: ${last.message}\nCorrect the hook, or ${advice}.`,
+  );
 }

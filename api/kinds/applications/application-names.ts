@@ -7,8 +7,8 @@
 export const applicationAnnotation = 'gantry.dev/application';
 
 /**
- * Annotation on Application, set by `gantry app sync` and `gantry app rollback`. A request to the deployer: `sync/ID`,
- * or `rollback/RELEASE/ID`.
+ * Annotation on Application, set by `gantry app`. A request to the deployer: `sync/ID`, `rollback/RELEASE/ID`, or
+ * `delete/ID`.
  */
 export const requestAnnotation = 'gantry.dev/request';
 
@@ -41,6 +41,15 @@ export const inheritedRolesLabel = 'gantry.dev/roles-from';
 
 /** The annotation by which a Helm chart marks the objects that run before or after a release. */
 export const hookAnnotation = 'helm.sh/hook';
+
+/**
+ * Annotation on any object, set by the deployer of an Application. `helm` on the objects of a chart that Helm applies on
+ * the server. The deployer then validates them, and reverts their drift, as that field manager.
+ */
+export const fieldManagerAnnotation = 'gantry.dev/field-manager';
+
+/** The name of Helm's field manager. */
+export const helmManager = 'helm';
 
 /** An object that has this annotation with the value `keep` outlives its application, as in Helm. */
 export const resourcePolicyAnnotation = 'helm.sh/resource-policy';

@@ -70,12 +70,16 @@ export function releasedCondition({ releases = [], progress }: ApplicationStatus
   return { type, status: 'False', reason: last.phase, message: `${name} ${outcome}: ${last.message ?? ''}` };
 }
 
-export type Request = { text: string } & ({ type: 'sync' } | { type: 'rollback'; release: number });
+export type Request = { text: string } & (
+  | { type: 'sync' | 'delete' }
+  | { type: 'rollback'; release: number }
+);
 
-/** Returns the request that the deployer has not accepted yet. Any text that is not a rollback asks for a sync. */
+/** Returns the request that the deployer has not accepted yet. Any text of another form asks for a sync. */
 export function pendingRequest({ metadata, status }: Application): Request | undefined {
   const text = metadata.annotations?.[requestAnnotation];
   if (text === undefined || text === status.acceptedRequest) return undefined;
+  if (text.startsWith('delete/')) return { text, type: 'delete' };
   const release = /^rollback\/(\d{1,9})(\/|$)/.exec(text)?.[1];
   return release === undefined
     ? { text, type: 'sync' }

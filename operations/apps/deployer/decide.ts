@@ -17,6 +17,7 @@ export interface Head {
 
 export type Step =
   | { type: 'rollBack'; release: number; request: string }
+  | { type: 'delete'; request: string }
   | { type: 'deploy'; head: Head; request: string | undefined }
   | { type: 'continue'; release: Release }
   | { type: 'idle' };
@@ -38,6 +39,7 @@ export function isRejected({ status }: Application, { commit }: Head): boolean {
 export function decideStep(application: Application, known: Head | undefined, isRetryDue: boolean): Step {
   const { metadata, status } = application;
   const request = pendingRequest(application);
+  if (request?.type === 'delete') return { type: 'delete', request: request.text };
   if (request?.type === 'rollback')
     return { type: 'rollBack', release: request.release, request: request.text };
   const head = known?.generation === metadata.generation ? known : undefined;

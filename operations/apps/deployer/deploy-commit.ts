@@ -1,19 +1,15 @@
-/** Turns the newest commit into a release: checks it out, decrypts, renders, builds and validates. Applies nothing. */
-import { ageKeySecrets, previewNameAnnotation } from '../../../api/kinds/applications/application-names.ts';
+/** Checks out the newest commit, and records it as a release, unless it changes nothing. Applies no release. */
+
+import { join } from 'node:path';
 import type { ApplicationStatus } from '../../../api/kinds/applications/application-shapes.ts';
 import { isGood, shortCommit } from '../../../api/kinds/applications/application-state.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
-import { ApiError } from '../../../api/meta/api-error.ts';
-import type { AnyObject } from '../../../api/meta/object-meta.ts';
-import type { Client } from '../../../client/client.ts';
+import { undefinedIf } from '../../../api/meta/api-error.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { desiredObjects } from '../../apply/manifest-objects.ts';
-import type { BuildTools } from '../../build/build-tools.ts';
-import { readIdentities } from '../age-keys.ts';
 import { type AppAccess, changeStatus } from '../app-access.ts';
-import { inCreationOrder, restoreObjects, validateRelease } from '../apply-release.ts';
+import { restoreObjects } from '../apply-release.ts';
 import { findDrift } from '../drift.ts';
-import { markManifests, requireUnclaimed } from '../membership.ts';
+import { moveToHelm } from '../helm/plan-chart.ts';
 import {
   beginRelease,
   desiredOfRelease,
@@ -21,55 +17,53 @@ import {
   type Origin,
   rejectRelease,
 } from '../release-records.ts';
-import { DecryptedFiles } from '../render/encrypted-files.ts';
-import { previewObjects } from '../render/preview-objects.ts';
-import { render } from '../render/render.ts';
-import type { ToolContext } from '../render/run-tool.ts';
-import { urlsOf } from '../urls.ts';
+import { chartFolder, chartInputs, chartMetadata } from '../render/chart-inputs.ts';
 import { attemptOf, type Head } from './decide.ts';
-import type { GitRepository } from './git-repository.ts';
-
-export interface Workshop {
-  repository: GitRepository;
-  buildTools: BuildTools;
-  /** Returns a client that reports the warnings of the API server. */
-  clientWith(onWarning: (text: string) => void): Client;
-  /** The environment of Helm and Kustomize. */
-  env: ToolContext['env'];
-  onLog(line: string): void;
-}
+import type { Commit, GitRepository } from './git-repository.ts';
+import { planCommit, type Workshop } from './plan-commit.ts';
 
 const maxWarnings = 20;
 
 /** Records a release that is under way or rejected, and returns the commit, which can be newer than that of `head`. */
 export async function deployCommit(
   access: AppAccess,
-  application: Application,
+  given: Application,
   { head, request, workshop }: { head: Head; request: string | undefined; workshop: Workshop },
 ): Promise<string> {
   const warnings = new Set<string>();
   let origin: Origin & { commit: string } = { commit: head.commit };
   const also = (status: ApplicationStatus): void => {
-    status.attempted = attemptOf(application, origin.commit);
-    status.observedGeneration = application.metadata.generation ?? 0;
+    status.attempted = attemptOf(given, origin.commit);
+    status.observedGeneration = given.metadata.generation ?? 0;
     if (request !== undefined) status.acceptedRequest = request;
     delete status.progress;
   };
   try {
     access.onProgress(`fetching commit ${shortCommit(head.commit)}`);
-    origin = await workshop.repository.checkOut(access, application.spec.source!, head.ref);
-    const objects = await objectsOfCheckout(access, application, {
+    const { commit, application } = await checkOut(access, given, { repository: workshop.repository, head });
+    origin = commit;
+    const { objects, chart, helmRevision, isUnchanged } = await planCommit(access, application, {
       ...workshop,
       commit: origin.commit,
+      isRequested: request !== undefined,
       onWarning: (text) => warnings.add(text),
     });
+    if (isUnchanged) warnings.clear();
     for (const text of warnings) workshop.onLog(`Warning: ${text}`);
     if (warnings.size > 0)
       origin.warnings = [...warnings].slice(0, maxWarnings).map((text) => text.slice(0, 500));
     const last = application.status.releases?.at(-1);
     const isReusable = last && (isGood(last) || last.phase === 'Underway') && last.restores === undefined;
-    if (!isReusable || !(await hasObjects(access, application, { release: last, objects }))) {
-      await beginRelease(access, { objects, origin, also });
+    // Helm keeps a chart's version and values too, so a chart is compared by its inputs.
+    const isSame = async (): Promise<boolean> =>
+      chart ? isUnchanged === true : await hasObjects(access, application, { release: last!, objects });
+    if (!isReusable || !(await isSame())) {
+      await beginRelease(access, {
+        objects,
+        chart,
+        origin: { ...origin, ...(helmRevision && { helmRevision }) },
+        also,
+      });
       return origin.commit;
     }
     const reverts = request !== undefined && isGood(last);
@@ -83,7 +77,7 @@ export async function deployCommit(
     await changeStatus(access, (status) => {
       Object.assign(
         status.releases?.find(({ number }) => number === last.number) ?? {},
-        { warnings: undefined },
+        isUnchanged ? {} : { warnings: undefined },
         origin,
       );
       if (reverts) delete status.drift;
@@ -97,68 +91,31 @@ export async function deployCommit(
   return origin.commit;
 }
 
-async function objectsOfCheckout(
+/** If the commit has a chart, Helm gets a record of the running release, and the result has the changed application. */
+async function checkOut(
   access: AppAccess,
-  { metadata, spec, status }: Application,
-  {
-    repository,
-    buildTools,
-    clientWith,
-    env,
-    onLog,
-    onWarning,
-    commit,
-  }: Workshop & { commit: string; onWarning(text: string): void },
-): Promise<AnyObject[]> {
-  const { client, namespace, signal } = access;
-  const { directory } = repository;
-  const preview = metadata.annotations?.[previewNameAnnotation];
-  const [large] = await repository.files(signal, ':(attr:filter=lfs)');
-  if (large !== undefined)
-    onWarning(`Git LFS is not supported, so ${large} holds a pointer instead of its content`);
-  const files = await repository.files(signal, '*.age');
-  const identities =
-    files.length > 0 ? await readIdentities(client, { namespace, name: ageKeySecrets.own }) : [];
-  const decrypted = await DecryptedFiles.write({
-    directory,
-    files,
-    identities,
-    isPreview: preview !== undefined,
-  });
-  const warn = (text: string): void => onWarning(decrypted.redact(text));
-  try {
-    const manifests = await render({
-      access,
-      directory,
-      env,
-      signal,
-      paths: spec.source!.paths,
-      commit,
-      values: spec.values ?? {},
-      preview,
-      isFirstRelease: status.release === undefined,
-      decrypted,
-      buildTools,
-      onWarning: warn,
-      onLog: (line) => onLog(decrypted.redact(line)),
-    });
-    const all = await desiredObjects(markManifests(manifests, access), access, {});
-    const wanted = inCreationOrder(
-      preview === undefined ? all : previewObjects(all, { name: preview, namespace, onWarning: warn }),
-    );
-    await requireUnclaimed(client, wanted, access);
-    await validateRelease({ ...access, client: clientWith(warn) }, wanted);
-    const objects = wanted.map(({ object }) => object);
-    if (preview !== undefined && urlsOf(objects).length === 0)
-      warn('the preview has no URL, because no Ingress or route has a host name');
-    return objects;
-  } catch (error) {
-    // A file that could not be decrypted is the likely reason why another is missing.
-    throw new ApiError(
-      'BadRequest',
-      decrypted.redact([...new Set([messageOf(error), ...decrypted.failures.values()])].join('\n')),
-    );
-  } finally {
-    await decrypted.remove();
-  }
+  given: Application,
+  { repository, head }: { repository: GitRepository; head: Head },
+): Promise<{ commit: Commit; application: Application }> {
+  const { spec, status } = given;
+  const source = { directory: repository.directory, paths: spec.source!.paths, values: spec.values ?? {} };
+  let commit = await repository.checkOut(access, spec.source!, head.ref);
+  const folder = chartFolder(source);
+  if (folder === undefined) return { commit, application: given };
+  const inputs = async (): Promise<string | undefined> => {
+    // The paths and values of the running release are known only if it is the last attempt, and they have not changed.
+    const last = status.releases?.at(-1);
+    if (!last?.commit || last.number !== status.release || status.attempted !== attemptOf(given, last.commit))
+      return undefined;
+    if (last.commit === commit.commit) return chartInputs(source)?.hash;
+    const found = await repository
+      .checkOut(access, spec.source!, last.commit)
+      .catch(undefinedIf('BadRequest'));
+    const hash = found && chartInputs(source)?.hash;
+    commit = await repository.checkOut(access, spec.source!, head.ref);
+    return hash;
+  };
+  const metadata = chartMetadata(join(source.directory, folder));
+  const application = await moveToHelm(access, given, { metadata, inputs });
+  return { commit, application: { ...application, spec } };
 }

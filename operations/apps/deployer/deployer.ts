@@ -43,10 +43,12 @@ import { withRedactedErrors } from '../render/stored-redaction.ts';
 import { originOfRollback, rollbackTarget } from '../roll-back.ts';
 import { CommitStatusReporter } from './commit-status.ts';
 import { attemptOf, decideStep, type Head, isRejected, type Step } from './decide.ts';
-import { deployCommit, type Workshop } from './deploy-commit.ts';
+import { deployCommit } from './deploy-commit.ts';
 import { arePreviewsServed, readWatchedObjects } from './idle.ts';
+import type { Workshop } from './plan-commit.ts';
 import { syncPreviews } from './previews.ts';
 import { ProgressWriter } from './progress-writer.ts';
+import { runDeletion } from './run-deletion.ts';
 import { continueRelease } from './run-release.ts';
 import { ensureWebhookSecret } from './webhook.ts';
 
@@ -188,7 +190,12 @@ export class Deployer {
   async advance(signal: AbortSignal): Promise<number | undefined> {
     this.#waiting = new AbortController();
     this.#building = new AbortController();
-    const interruptions = { continue: [this.#waiting.signal], deploy: [this.#building.signal], rollBack: [] };
+    const interruptions = {
+      continue: [this.#waiting.signal],
+      deploy: [this.#building.signal],
+      rollBack: [],
+      delete: [],
+    };
     const application = await this.#read(this.#access(signal));
     if (!application?.spec.source) return undefined;
     const step = decideStep(application, this.#head, this.#options.clock.monotonicMs() >= this.#retryAtMs);
@@ -300,7 +307,9 @@ export class Deployer {
     application: Application,
     step: Exclude<Step, { type: 'idle' }>,
   ): Promise<void> {
-    if (step.type === 'continue') return continueRelease(access, application, step.release);
+    const withHelm = { ...access, env: this.#options.env };
+    if (step.type === 'continue') return continueRelease(withHelm, application, step.release);
+    if (step.type === 'delete') return runDeletion(withHelm, application, step.request);
     if (step.type === 'rollBack') return this.#beginRollback(access, application, step);
     const commit = await deployCommit(access, application, { ...step, workshop: this.#options });
     if (this.#head?.commit === step.head.commit) this.#head = { ...this.#head, commit };
@@ -368,7 +377,7 @@ export class Deployer {
       const state = [generation, annotations[requestAnnotation], annotations[previewCommitAnnotation]];
       if (application && !sameJson(state, seen)) {
         this.wake();
-        if (pendingRequest(application)?.type === 'rollback') {
+        if ((pendingRequest(application)?.type ?? 'sync') !== 'sync') {
           this.#building.abort();
           this.#interrupt();
         }

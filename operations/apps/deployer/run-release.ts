@@ -15,12 +15,18 @@ import {
 import { hasDeletePolicy, hookStagesOf } from '../../../api/kinds/applications/sync-annotations.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
+import { deleteHelmRecords } from '../../../controllers/applications/release-secrets.ts';
 import { durationMs } from '../../../lib/duration.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { UsageError } from '../../../lib/usage-error.ts';
+import type { AppliedObject } from '../../apply/decide-rollback.ts';
 import type { DesiredObject } from '../../apply/manifest-objects.ts';
 import { type AppAccess, changeStatus, readApplication } from '../app-access.ts';
 import { followRelease } from '../follow-release.ts';
+import type { HelmAccess } from '../helm/helm-program.ts';
+import { releaseChart } from '../helm/release-chart.ts';
+import { type RollbackPlan, rollBackChart } from '../helm/roll-back-chart.ts';
+import type { ChartRun } from '../helm/upgrade-chart.ts';
 import { markFinishedHooks, runStage } from '../hooks.ts';
 import { finishPruning } from '../plan/finish-pruning.ts';
 import { isRun, isTemporary } from '../plan/object-roles.ts';
@@ -28,11 +34,11 @@ import { carryOutRollback, planRollback } from '../plan/rollback-plan.ts';
 import { followsFailure } from '../plan/stuck-pods.ts';
 import { syncRelease } from '../plan/sync-waves.ts';
 import { prune } from '../prune.ts';
-import { desiredOfRelease, setOutcome } from '../release-records.ts';
+import { desiredOfRelease, readChart, setOutcome } from '../release-records.ts';
 
 /** Returns without recording anything if the signal aborts. Throws if the step should be repeated after a pause. */
 export async function continueRelease(
-  access: AppAccess,
+  access: HelmAccess,
   application: Application,
   release: Release,
 ): Promise<void> {
@@ -74,29 +80,35 @@ interface Run {
 }
 
 async function runRelease(
-  access: AppAccess,
+  access: HelmAccess,
   application: Application,
   { release, timeoutMs }: Run,
 ): Promise<void> {
   const wanted = await desiredOfRelease(access, application, release.number);
   const objects = wanted.map(({ object }) => object);
+  const run = { application, release, wanted, timeoutMs };
   const follow = { timeoutMs, failFastSince: currentRelease(application.status) && release.time };
   access.onProgress(`starting ${releaseName(release)}`);
   if (release.restores === undefined) {
     const replacesStuckPods = followsFailure(application.status, release);
-    await syncRelease(access, wanted, { ...follow, release: release.number, replacesStuckPods });
+    const chart = await readChart(access, application, release.number);
+    if (chart) await releaseChart(access, { ...run, chart, follow: { ...follow, replacesStuckPods } });
+    else await syncRelease(access, wanted, { ...follow, release: release.number, replacesStuckPods });
+    if (!chart) await deleteHelmRecords(access.client, application);
   } else {
-    const applied = await carryOutRollback(access, await planRollback(access, wanted), timeoutMs);
+    const target = application.status.releases?.find(({ number }) => number === release.restores);
+    const applied = await rollBack(access, run, { target, steps: await planRollback(access, wanted) });
     await followRelease(access, applied, { ...follow, objects, replacesStuckPods: true });
   }
-  await pruneAfter(access, application, { wanted: objects });
+  // Helm may have adopted further objects.
+  await pruneAfter(access, await readApplication(access), { wanted: objects });
   await markFinishedHooks(access, wanted, 'Succeeded');
   await setOutcome(access, release, { phase: 'Succeeded', objects });
 }
 
 /** Runs the SyncFail hooks of a failed release, and restores the release before it, if there is one. */
 async function restoreCurrent(
-  access: AppAccess,
+  access: HelmAccess,
   application: Application,
   { release, timeoutMs }: Run,
 ): Promise<void> {
@@ -117,11 +129,19 @@ async function restoreCurrent(
     );
     status.objects = uniqueMembers([...(status.objects ?? []), ...restored]);
   });
-  const applied = await carryOutRollback(access, steps, timeoutMs);
+  const applied = await rollBack(
+    access,
+    { application, release, wanted, timeoutMs },
+    { target: current, steps },
+  );
   await followRelease(access, applied, { timeoutMs, objects, replacesStuckPods: true });
   // A failed migration stays until the next release, so that its logs can be read.
   await pruneAfter(access, application, { wanted: objects, isSpared: (object) => isRun({ object }) });
   await setOutcome(access, release, { phase: 'RolledBack' });
+}
+
+async function rollBack(access: HelmAccess, run: ChartRun, plan: RollbackPlan): Promise<AppliedObject[]> {
+  return (await rollBackChart(access, run, plan)) ?? carryOutRollback(access, plan.steps, run.timeoutMs);
 }
 
 /** Returns the hooks of Argo CD that a failure of the release concerns. Its record may be the cause of the failure. */
@@ -130,7 +150,7 @@ async function failureHooks(
   application: Application,
   release: Release,
 ): Promise<DesiredObject[]> {
-  if (release.restores !== undefined) return [];
+  if (release.restores !== undefined || release.helmRevision !== undefined) return [];
   const wanted = await desiredOfRelease(access, application, release.number).catch(
     undefinedIf('NotFound', 'BadRequest'),
   );

@@ -113,13 +113,13 @@ function routineReason(object: AnyObject): string | undefined {
 }
 
 /** Returns the objects as they are after the rollback. */
-function resultOf(steps: readonly RollbackStep[]): DesiredObject[] {
+export function resultOf(steps: readonly RollbackStep[]): DesiredObject[] {
   return steps.flatMap(({ action, wanted, live }) =>
     action === 'keep' ? (live ? { ...wanted, object: live } : []) : wanted,
   );
 }
 
-function writesOf(steps: readonly RollbackStep[]): DesiredObject[] {
+export function writesOf(steps: readonly RollbackStep[]): DesiredObject[] {
   return steps.flatMap(({ action, wanted }) => (action === 'write' ? wanted : []));
 }
 

@@ -1,5 +1,6 @@
 /** Writes the objects of a release one by one, for real or in a dry run. */
 
+import { fieldManagerAnnotation, helmManager } from '../../../api/kinds/applications/application-names.ts';
 import { isKind } from '../../../api/kinds/health/related.ts';
 import { apiGroupOf } from '../../../api/kinds/names.ts';
 import { CustomResourceDefinition } from '../../../api/kinds/resources.ts';
@@ -28,11 +29,12 @@ export type Release = ApplySettings['release'];
  * written into a list of webhooks. Server-side apply keeps them.
  */
 export function settingsFor(
-  { resource }: DesiredObject,
+  { resource, object }: DesiredObject,
   { dryRun = false, release }: { dryRun?: boolean; release?: Release } = {},
 ): ApplySettings {
-  const serverSide = resource.kind.endsWith('WebhookConfiguration') && {
-    fieldManager: serverSideManager,
+  const isHelms = object.metadata.annotations?.[fieldManagerAnnotation] === helmManager;
+  const serverSide = (isHelms || resource.kind.endsWith('WebhookConfiguration')) && {
+    fieldManager: isHelms ? helmManager : serverSideManager,
     force: true,
   };
   return {

@@ -1,92 +1,87 @@
-/** Renders a Helm chart with `helm template`, which can query the cluster with the deployer's permissions. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+/** Renders a Helm chart with a dry run of `helm upgrade --install`, which knows the cluster and the release's revision. */
+import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { parse } from 'yaml';
 import { hookAnnotation } from '../../../api/kinds/applications/application-names.ts';
-import { tryOrUndefined } from '../../../lib/errors.ts';
+import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { isWithin } from '../../../lib/platform.ts';
 import { type Manifest, parseManifests } from '../../apply/manifest.ts';
-import { hookEvents } from '../hooks.ts';
+import { withHelmHooks } from '../helm/argo-hooks.ts';
+import { hookEvents, isChartHook, runsOn, withAnnotations } from '../helm/chart-hooks.ts';
+import { helmFeatures } from '../helm/helm-program.ts';
+import type { HelmRelease } from '../helm/helm-records.ts';
+import { changedFields, prepareRecords } from '../helm/plan-chart.ts';
+import { requireObjectLimit } from '../release-records.ts';
+import { createMissingDefinitions } from './chart-definitions.ts';
+import { dependenciesOf } from './chart-inputs.ts';
 import type { RenderRequest } from './rendering.ts';
 import { runTool } from './run-tool.ts';
 
-/** The first path is the chart's folder, and the others are values files. */
+/** The first path is the chart's folder, and the others are values files. Passes the rest of the result to `onChart`. */
 export async function renderChart(request: RenderRequest): Promise<Manifest[]> {
-  const { access, directory, paths, values, isFirstRelease, decrypted, onWarning } = request;
-  const [chart = '', ...valuesFiles] = paths;
-  const isReadByHelm = (file: string): boolean =>
-    isWithin(join(directory, chart, 'templates'), join(directory, file)) ||
-    file === join(chart, 'values.yaml');
-  decrypted.require(isReadByHelm);
+  const { access, directory, paths, values, decrypted, onWarning } = request;
+  const [folder = '', ...valuesFiles] = paths;
+  const templates = join(directory, folder, 'templates');
+  decrypted.require(
+    (file) => isWithin(templates, join(directory, file)) || file === join(folder, 'values.yaml'),
+  );
   // Helm would render an encrypted file among the templates too.
-  await runTool(request, [
-    'git',
-    'rm',
-    '--quiet',
-    '--ignore-unmatch',
-    '--',
-    `:(glob)${join(chart, 'templates')}/**/*.age`,
-  ]);
-  await fetchDependencies(request, chart);
-  const { stdout, stderr } = await runTool(request, [
-    'helm',
-    'template',
-    access.name,
-    `./${chart}`,
+  for (const file of existsSync(templates)
+    ? readdirSync(templates, { recursive: true, encoding: 'utf8' })
+    : [])
+    if (file.endsWith('.age')) rmSync(join(templates, file));
+  await fetchDependencies(request, folder);
+  const chart = [
+    `./${folder}`,
     `--namespace=${access.namespace}`,
-    '--dry-run=server',
-    '--include-crds',
-    '--skip-tests',
-    ...(isFirstRelease ? [] : ['--is-upgrade']),
     ...valuesFiles.map((file) => `--values=./${file}`),
     // Helm splits a value at commas, which only a list such as {a,b} should be.
     ...Object.entries(values).map(
       ([key, value]) => `--set=${key}=${/^\{.*\}$/.test(value) ? value : value.replace(/[\\,]/g, '\\$&')}`,
     ),
-  ]);
-  for (const line of stderr.split('\n')) if (line.trim() !== '') onWarning(`helm: ${line}`);
-  return parseManifests(Buffer.from(stdout), 'the output of helm').flatMap((manifest) =>
-    forThisRelease(manifest, request),
+  ];
+  await createMissingDefinitions(request, chart);
+  const { adoption } = await helmFeatures(request);
+  const dryRun = async (): Promise<HelmRelease> => {
+    const flags = ['--install', '--reset-values', '--dry-run=server', '--output=json', ...adoption];
+    const { stdout, stderr } = await runTool(request, ['helm', 'upgrade', access.name, ...chart, ...flags]);
+    for (const line of stderr.split('\n'))
+      if (line.trim() !== '' && !line.includes('contains CRDs')) onWarning(`helm: ${line}`);
+    return JSON.parse(stdout);
+  };
+  const parse = (text = ''): Manifest[] =>
+    parseManifests(Buffer.from(text), 'the output of helm', { onDuplicateKey: onWarning });
+  const isStillDue = await prepareRecords(access);
+  const release = await dryRun();
+  const hooks = release.hooks?.map(({ path, manifest }) => `\n---\n# Source: ${path}\n${manifest}\n`) ?? [];
+  const isUpgrade = release.info.status === 'pending-upgrade';
+  const manifests = withHelmHooks(parse(`${release.manifest ?? ''}${hooks.join('')}`), onWarning).map(
+    (one) => (isStillDue(one.object) ? { ...one, object: asUpgradeHook(one.object) } : one),
   );
+  requireObjectLimit(manifests);
+  const isDue = ({ object }: Manifest): boolean =>
+    !isChartHook(object) || runsOn(object, isUpgrade ? 'upgrade' : 'install');
+  const again = withHelmHooks(parse((await dryRun()).manifest), () => {});
+  const [first = [], second = []] = [manifests, again].map((all) => all.map(({ object }) => object));
+  const otherHooks = manifests.filter((one) => !isDue(one));
+  request.onChart({ release, isUpgrade, otherHooks, randomFields: changedFields(access, first, second) });
+  return manifests.filter(isDue);
 }
 
-/** Returns the manifest, unless it is a hook for other occasions. A hook keeps only the events of this release. */
-function forThisRelease(manifest: Manifest, { isFirstRelease, onWarning }: RenderRequest): Manifest[] {
-  const { object } = manifest;
-  const events = hookEvents(object);
-  if (events.length === 0) return [manifest];
-  const unsupported = events.filter((event) => /-(delete|rollback)$/.test(event));
-  if (unsupported.length > 0)
-    onWarning(
-      `${object.kind} ${object.metadata.name} does not run on ${unsupported.join(', ')}: such hooks are not supported`,
-    );
-  const due = events.filter((event) => event.endsWith(isFirstRelease ? '-install' : '-upgrade'));
-  const annotations = { ...object.metadata.annotations, [hookAnnotation]: due.join() };
-  return due.length === 0
-    ? []
-    : [{ ...manifest, object: { ...object, metadata: { ...object.metadata, annotations } } }];
+function asUpgradeHook(hook: AnyObject): AnyObject {
+  return withAnnotations(hook, {
+    [hookAnnotation]: [...new Set([...hookEvents(hook), 'post-upgrade'])].join(),
+  });
 }
 
 /** Downloads the charts that the chart depends on, unless the repository has them. */
 async function fetchDependencies(request: RenderRequest, chart: string): Promise<void> {
   const folder = join(request.directory, chart);
-  // Helm reports an invalid Chart.yaml better.
-  const listed: unknown = tryOrUndefined(
-    () => parse(readFileSync(join(folder, 'Chart.yaml'), 'utf8'), { stringKeys: true }).dependencies,
-  );
-  const dependencies = (Array.isArray(listed) ? listed : []) as ({
-    name?: string;
-    repository?: string;
-  } | null)[];
+  const dependencies = dependenciesOf(folder);
   const present = existsSync(join(folder, 'charts')) ? readdirSync(join(folder, 'charts')) : [];
-  if (
-    dependencies.every((each) =>
-      present.some((file) => file === each?.name || file.startsWith(`${each?.name}-`)),
-    )
-  )
+  if (dependencies.every(({ name }) => present.some((file) => file === name || file.startsWith(`${name}-`))))
     return;
   const repositories = new Set(
-    dependencies.map((each) => String(each?.repository)).filter((url) => /^https?:/.test(url)),
+    dependencies.map(({ repository }) => String(repository)).filter((url) => /^https?:/.test(url)),
   );
   for (const [index, url] of [...repositories].entries())
     await runTool(request, ['helm', 'repo', 'add', '--force-update', `dependency-${index}`, url]);

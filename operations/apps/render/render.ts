@@ -7,6 +7,7 @@ import { isWithin } from '../../../lib/platform.ts';
 import { type Manifest, parseManifests } from '../../apply/manifest.ts';
 import { manifestFiles } from '../../apply/manifest-directory.ts';
 import { defaultComposeFiles, looksLikeCompose } from '../../compose/detect.ts';
+import { chartFolder } from './chart-inputs.ts';
 import { renderCompose } from './compose.ts';
 import { renderChart } from './helm.ts';
 import { kustomizationFiles, renderKustomization } from './kustomize.ts';
@@ -38,7 +39,7 @@ async function renderPaths(request: RenderRequest): Promise<Manifest[]> {
     if (templates.length > 0) return templates;
   }
   const [first = '', ...others] = paths;
-  const chart = folderWith(request, first, ['Chart.yaml']);
+  const chart = chartFolder(request);
   if (chart !== undefined) {
     await decryptSopsFiles(request, [join(chart, 'values.yaml')]);
     return renderChart({ ...request, paths: [chart, ...others] });
