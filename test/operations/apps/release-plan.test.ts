@@ -2,6 +2,7 @@
 /** Tests the order in which the deployer writes and deletes objects that depend on each other. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
+  Application,
   ClusterRoleBinding,
   ConfigMap,
   Ingress,
@@ -213,6 +214,15 @@ test('a ConfigMap is pruned only once no task uses it', async () => {
   await finishPruning(accessOf(), await rig.read());
   expect(await namesOf(ConfigMap)).not.toContain('settings-1');
   expect((await rig.read()).status.objects).toMatchObject([{ name: 'settings-2' }]);
+});
+
+test('an editor cannot make the deployer prune an object of the running release', async () => {
+  await release(settings({}));
+  const body = [{ op: 'add', path: '/status/objects/0/prunePending', value: true }];
+  await rig.client.patch(Application, key('shop'), { type: 'json', body }, { subresource: 'status' });
+  await finishPruning(accessOf(), await rig.read());
+  expect(await namesOf(ConfigMap)).toContain('settings');
+  expect((await rig.read()).status.objects?.[0]?.prunePending).toBeUndefined();
 });
 
 // Public case 76

@@ -163,6 +163,9 @@ test.each(Object.keys(sources).flatMap((name) => seeds.map((seed) => [name, seed
       // The next step then meets a release that is half done.
       if (killedAfter && step < stepsPerSeed && random.next() < 0.4) continue;
       const status = await rig.run();
+      const outcome =
+        { rollout: 'RolledBack', hook: 'RolledBack', invalid: 'Rejected' }[action] ?? 'Succeeded';
+      expect(status.releases?.at(-1)?.phase, history.join('\n')).toBe(outcome);
       const running = currentRelease(status)?.commit;
       if (!freshStates.has(running)) freshStates.set(running, await deployFresh(running));
       expect(await stateOf(rig), history.join('\n')).toEqual(freshStates.get(running));
