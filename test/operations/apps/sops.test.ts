@@ -13,14 +13,14 @@ import { ClusterRoleBinding, ConfigMap, Secret } from '../../../api/kinds/resour
 import { runSops, sopsParts } from '../../../operations/apps/render/sops.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { list, object, settings } from './app-objects.ts';
-import { type DeployerRig, deployerRig } from './deployer-rig.ts';
+import { type HelmRig, helmRig } from './helm-rig.ts';
 
-let rig: DeployerRig;
+let rig: HelmRig;
 let own: string;
 const otherIdentity = await generateX25519Identity();
 const other = await identityToRecipient(otherIdentity);
 beforeEach(async () => {
-  rig = await deployerRig();
+  rig = await helmRig();
   own = (await rig.gantry('app key')).out.trim();
 });
 afterEach(() => rig.stop());
@@ -41,12 +41,16 @@ const stored = async (name: string) =>
       atob(value),
     ]),
   );
-async function release(files: Parameters<DeployerRig['git']['push']>[0], flags?: string) {
+async function release(files: Parameters<HelmRig['git']['push']>[0], flags?: string) {
   await rig.git.push(files);
   if (flags !== undefined) await rig.create(flags);
   const { phase, message = '', warnings = [] } = (await rig.run()).releases!.at(-1)!;
   return { outcome: `${phase} ${message}`.trim(), warnings };
 }
+const chart = {
+  'chart/Chart.yaml': 'apiVersion: v2\nname: shop\nversion: 1.0.0\n',
+  'chart/templates/db.yaml': secret('db', '{{ .Values.password | quote }}'),
+};
 
 describe('SOPS', needs(program('sops')), () => {
   test('manifests are decrypted, also if they were concatenated or their plain fields were edited', async () => {
@@ -79,6 +83,18 @@ describe('SOPS', needs(program('sops')), () => {
       /^Rejected app\/db\.yaml: Secret first would get a value that SOPS has encrypted/,
     );
   });
+
+  test(
+    'a values file is decrypted, and its ciphertext is never a value',
+    needs(program('helm')),
+    async () => {
+      const files = { ...chart, 'secrets.yaml': await encrypt('a.yaml', 'password: correct-horse\n') };
+      expect((await release(files, '--path chart --path secrets.yaml')).outcome).toBe('Succeeded');
+      const foreign = await release({ 'secrets.yaml': await encrypt('a.yaml', 'password: other\n', other) });
+      expect(foreign.outcome).toMatch(/^Rejected cannot decrypt secrets\.yaml/);
+      expect(await stored('db')).toEqual({ password: 'correct-horse' });
+    },
+  );
 
   test(
     "Kustomize gets its inputs decrypted, except a ConfigMap's files",
