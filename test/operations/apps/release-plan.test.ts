@@ -225,6 +225,17 @@ test('an editor cannot make the deployer prune an object of the running release'
   expect((await rig.read()).status.objects?.[0]?.prunePending).toBeUndefined();
 });
 
+// Reliability finding 7
+test('the deployer rejects a rollback of which one write would fail, and writes nothing', async () => {
+  const token = (level: string, immutable: boolean) =>
+    object('v1', 'Secret', 'token', { immutable, stringData: { level } });
+  await release(settings({ level: '1' }), token('1', false));
+  await release(settings({ level: '2' }), token('2', true));
+  rig.log.length = 0;
+  expect(await rollBack()).toMatchObject({ phase: 'Rejected', restores: 1 });
+  expect(writes()).toEqual([]);
+});
+
 // Public case 76
 test('a rollback keeps the replicas of an autoscaled workload', async () => {
   const autoscaler = object('autoscaling/v2', 'HorizontalPodAutoscaler', 'api', {

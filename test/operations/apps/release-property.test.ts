@@ -1,7 +1,7 @@
 // @module-tag ci
 /**
  * After any sequence of commits, failures, rollbacks and kills, the objects of an application equal those of a fresh
- * deployment of the running commit, apart from kept data. To cover another kind of source, add it to `sources`.
+ * deployment of the running commit, apart from kept data. RELEASE_SEEDS=3,4 selects other seeds.
  */
 import { expect, onTestFinished, test } from 'vitest';
 import {
@@ -16,21 +16,58 @@ import { SimulatedCrash } from '../../../client/testing/faulty-client.ts';
 import { type Random, seededRandom, shuffled } from '../../../lib/random.ts';
 import { claim, list, object, service } from './app-objects.ts';
 import { accountOf, type DeployerRig, deployerRig } from './deployer-rig.ts';
+import { batchJob, chartFile, type HelmRig, helmRig } from './helm-rig.ts';
 
 interface Source {
   /** Returns the files of a commit that has these objects. */
   files(objects: readonly object[]): Record<string, string | object>;
-  /** The annotations that make a job a hook, which runs before a release and is deleted after it. */
-  hook: Record<string, string>;
+  /** Returns a job that is a hook, which runs before a release and is deleted after it. */
+  hook(tag: string): object;
+  start(): Promise<DeployerRig & Partial<Pick<HelmRig, 'front'>>>;
+  flags: string;
+  /** About as many writes as a release takes, with its dry runs. */
+  maxWrites: number;
+  /** The seeds that CI runs. */
+  seeds: string;
 }
 
 const sources: Record<string, Source> = {
   manifests: {
     files: (objects) => ({ 'shop.json': list(...objects) }),
-    hook: { 'argocd.argoproj.io/hook': 'PreSync', 'argocd.argoproj.io/hook-delete-policy': 'HookSucceeded' },
+    hook: (tag) => ({
+      ...service('migrate', `shop:${tag}`, { type: 'Batch' }),
+      metadata: {
+        name: 'migrate',
+        annotations: {
+          'argocd.argoproj.io/hook': 'PreSync',
+          'argocd.argoproj.io/hook-delete-policy': 'HookSucceeded',
+        },
+      },
+    }),
+    start: deployerRig,
+    flags: '',
+    maxWrites: 25,
+    seeds: '1,2',
+  },
+  chart: {
+    files: (objects) => ({
+      ...chartFile,
+      'chart/templates/all.yaml': objects.map((one) => JSON.stringify(one)).join('\n---\n'),
+    }),
+    hook: (tag) =>
+      batchJob('migrate', tag, {
+        'helm.sh/hook': 'pre-install,pre-upgrade',
+        'helm.sh/hook-delete-policy': 'hook-succeeded',
+      }),
+    start: helmRig,
+    flags: '--path chart',
+    maxWrites: 50,
+    seeds: '1',
   },
 };
-const seeds = (process.env['RELEASE_SEEDS'] ?? '1,2').split(',').map(Number);
+const cases = Object.entries(sources).flatMap(([name, { seeds }]) =>
+  (process.env['RELEASE_SEEDS'] ?? seeds).split(',').map((seed) => [name, Number(seed)] as const),
+);
 const stepsPerSeed = 8;
 
 const pick = <T>(random: Random, choices: readonly T[]): T => shuffled(choices, random)[0]!;
@@ -67,10 +104,7 @@ function randomObjects(random: Random, { hook }: Source, fault: string): object[
           spec: { type: 'NodePort', ports: [{ port: 80, nodePort: 31_000 + index }] },
         }),
       ),
-    {
-      ...service('migrate', fault === 'hook' ? 'shop:bad' : 'shop:1', { type: 'Batch' }),
-      metadata: { name: 'migrate', annotations: hook },
-    },
+    hook(fault === 'hook' ? 'bad' : '1'),
     ...(fault === 'invalid' ? [service('invalid', 'shop:1', { replicas: -1 })] : []),
   ];
 }
@@ -97,9 +131,11 @@ async function stateOf(rig: DeployerRig) {
   return state;
 }
 
-/** Runs a deployer that dies after its write number `writes`, before it learns the result. */
-async function runUntilKilled(rig: DeployerRig, writes: number): Promise<void> {
+/** Runs a deployer that dies with its Helm after their write number `writes`, before it learns the result. */
+async function runUntilKilled(rig: Awaited<ReturnType<Source['start']>>, writes: number): Promise<void> {
   let left = writes;
+  const { front = {} } = rig;
+  front.intercept = (method) => (method === 'GET' ? left : left--) <= 0;
   const dying = interceptClient(rig.cluster.clientAs(accountOf('default')), {
     async call({ verb }, proceed) {
       if (left <= 0) throw new SimulatedCrash();
@@ -111,13 +147,14 @@ async function runUntilKilled(rig: DeployerRig, writes: number): Promise<void> {
   await (await rig.newDeployer('default', dying)).run().catch((error: unknown) => {
     if (left > 0) throw error;
   });
+  front.intercept = undefined;
 }
 
-test.each(Object.keys(sources).flatMap((name) => seeds.map((seed) => [name, seed] as const)))(
+test.each(cases)(
   'an application of %s equals a fresh deployment of its running commit (seed %i)',
   async (name, seed) => {
     const [source, random] = [sources[name]!, seededRandom(seed)];
-    const rig = await deployerRig();
+    const rig = await source.start();
     onTestFinished(() => rig.stop());
     const commits = new Map<string | undefined, ReturnType<Source['files']>>();
     const history: string[] = [];
@@ -127,10 +164,10 @@ test.each(Object.keys(sources).flatMap((name) => seeds.map((seed) => [name, seed
     };
     const freshStates = new Map<string | undefined, object>();
     const deployFresh = async (id: string | undefined) => {
-      const fresh = await deployerRig();
+      const fresh = await source.start();
       try {
         await fresh.git.push(commits.get(id)!);
-        await fresh.create();
+        await fresh.create(source.flags);
         expect((await fresh.run()).release).toBe(1);
         return await stateOf(fresh);
       } finally {
@@ -138,7 +175,7 @@ test.each(Object.keys(sources).flatMap((name) => seeds.map((seed) => [name, seed
       }
     };
     await commit('none');
-    await rig.create();
+    await rig.create(source.flags);
     await rig.run();
     let hasClaim = false;
     for (let step = 1; step <= stepsPerSeed; step++) {
@@ -155,7 +192,7 @@ test.each(Object.keys(sources).flatMap((name) => seeds.map((seed) => [name, seed
       const isRollback = action === 'rollback' && previousRelease((await rig.read()).status) !== undefined;
       if (isRollback) await rig.gantry('app rollback shop --no-wait');
       else await commit(action);
-      const killedAfter = random.next() < 0.6 ? 5 + Math.floor(random.next() * 25) : undefined;
+      const killedAfter = random.next() < 0.6 ? 5 + Math.floor(random.next() * source.maxWrites) : undefined;
       history.push(
         `${isRollback ? 'rollback' : `commit with fault ${action}`}, killed after write ${killedAfter}`,
       );
@@ -174,5 +211,4 @@ test.each(Object.keys(sources).flatMap((name) => seeds.map((seed) => [name, seed
       hasClaim = claims > 0;
     }
   },
-  120_000,
 );
