@@ -7,7 +7,14 @@ import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { type ControllerDefinition, controller } from '../../client/controller.ts';
 
-export function podKubelet(): ControllerDefinition {
+/** Returns how a running Pod ends, or undefined if it keeps running. */
+export type PodEnd = (pod: Pod) => Promise<Phase | undefined> | Phase | undefined;
+
+type Phase = 'Running' | 'Succeeded' | 'Failed';
+
+export const endOfPod: PodEnd = ({ spec }) => (spec.restartPolicy === 'Always' ? undefined : 'Succeeded');
+
+export function podKubelet(endOf: PodEnd = endOfPod): ControllerDefinition {
   let started = 0;
   return controller(Pod)
     .options({ name: 'kubelet', concurrency: 32 })
@@ -28,8 +35,10 @@ export function podKubelet(): ControllerDefinition {
         // Gantry does not take podIP from a Pod's status. It falls back to hostIP.
         const addresses = { podIP: ip, podIPs: [{ ip }], hostIP: ip, hostIPs: [{ ip }] };
         await report({ ...statusOf(pod, 'Running', now), startTime: now, ...addresses });
-      } else if (status.phase === 'Running' && spec.restartPolicy === 'Never')
-        await report(statusOf(pod, 'Succeeded', now));
+      } else if (status.phase === 'Running') {
+        const end = await endOf(pod);
+        if (end) await report(statusOf(pod, end, now));
+      }
     });
 }
 
@@ -37,11 +46,12 @@ function addressOf(index: number): string {
   return `10.${64 + (index >> 16)}.${(index >> 8) & 255}.${index & 255}`;
 }
 
-function statusOf({ spec }: Pod, phase: 'Running' | 'Succeeded', now: string): object {
+function statusOf({ spec }: Pod, phase: Phase, now: string): object {
   const ready = phase === 'Running';
+  const exit = phase === 'Failed' ? { exitCode: 1, reason: 'Error' } : { exitCode: 0, reason: 'Completed' };
   const state = ready
     ? { running: { startedAt: now } }
-    : { terminated: { exitCode: 0, reason: 'Completed', startedAt: now, finishedAt: now } };
+    : { terminated: { ...exit, startedAt: now, finishedAt: now } };
   return {
     phase,
     conditions: [{ type: 'Ready', status: ready ? 'True' : 'False', lastTransitionTime: now }],
