@@ -74,20 +74,28 @@ export async function withRenderedChart(
   work: (args: string[]) => Promise<void>,
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'gantry-chart-'));
+  // Helm's record holds a chart's own files beside the manifest, but not those of subcharts, and must fit into a Secret.
+  const subchart = 'chart/charts/gantry-objects';
   const files: Record<string, string | Buffer> = {
     'chart/Chart.yaml': JSON.stringify(chart.metadata),
     'chart/values.yaml': JSON.stringify(chart.defaults),
     'chart/notes': chart.notes,
-    'chart/templates/objects.yaml':
+    [`${subchart}/Chart.yaml`]: JSON.stringify({
+      apiVersion: 'v2',
+      name: 'gantry-objects',
+      version: '0.0.0',
+    }),
+    [`${subchart}/templates/objects.yaml`]:
       '{{ range $part, $_ := .Files.Glob "part-*" }}{{ $.Files.Get $part }}{{ end }}',
     'chart/templates/NOTES.txt': '{{ .Files.Get "notes" }}',
     'values.json': JSON.stringify(chart.values),
   };
   const manifest = Buffer.from(manifestOf(objects));
   for (let at = 0; at < manifest.length; at += maxFileBytes)
-    files[`chart/part-${String(at).padStart(10, '0')}`] = manifest.subarray(at, at + maxFileBytes);
+    files[`${subchart}/part-${String(at).padStart(10, '0')}`] = manifest.subarray(at, at + maxFileBytes);
   try {
-    await mkdir(join(directory, 'chart/templates'), { recursive: true });
+    for (const folder of ['chart', subchart])
+      await mkdir(join(directory, folder, 'templates'), { recursive: true });
     for (const [path, text] of Object.entries(files)) await writeFile(join(directory, path), text);
     await work([join(directory, 'chart'), `--values=${join(directory, 'values.json')}`]);
   } finally {

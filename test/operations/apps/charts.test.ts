@@ -1,5 +1,6 @@
 // @module-tag ci
 /** Tests charts as Helm releases, with the real Helm and Git, and an in-process API server. */
+import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
   Application,
@@ -444,5 +445,15 @@ describe('a chart', needs(program('helm')), () => {
       phase: 'Rejected',
       message: expect.stringContaining('limited to 5000 objects'),
     });
+  });
+
+  test("a chart fits into Helm's record if its manifest does", async () => {
+    const noise = randomBytes(450_000).toString('base64');
+    const parts = [0, 1, 2, 3, 4, 5].map((index) =>
+      object('v1', 'ConfigMap', `part-${index}`, {
+        data: { noise: noise.slice(index * 100_000, (index + 1) * 100_000) },
+      }),
+    );
+    await succeed(templates(...parts));
   });
 });
