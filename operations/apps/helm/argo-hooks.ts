@@ -26,6 +26,8 @@ export function withHelmHooks(manifests: readonly Manifest[], onWarning: (text: 
         onWarning(`Helm applies a chart's objects in its own order, not by ${argoAnnotations.wave}`);
       return [manifest];
     }
+    // Argo CD applies such a hook together with the other objects, as Helm does, and a workload may wait for it.
+    if (stages.join() === 'Sync' && object.metadata.name) return [manifest];
     const unknown = stages.find((stage) => !eventsByStage.has(stage));
     if (unknown !== undefined)
       throw errorAt(manifest.place('metadata.annotations'), `Helm has no hook like Argo CD's ${unknown}`);
