@@ -309,7 +309,7 @@ describe('a chart', needs(program('helm')), () => {
     expect([await dataOf('db'), rig.runs]).toEqual([{ random: btoa('first') }, []]);
   });
 
-  test('continues after Helm was cut off, and repeats no hook', async () => {
+  test('continues after Helm was killed, and repeats no hook', async () => {
     const chart = (tag: string) =>
       templates(
         batchJob(
@@ -328,10 +328,9 @@ describe('a chart', needs(program('helm')), () => {
     const killed = new AbortController();
     const running = rig.deployer.advance(killed.signal);
     await eventually('the second hook runs', () => rig.runs.includes('second'));
-    rig.front.intercept = () => true;
+    rig.killHelm();
     killed.abort();
     await running.catch(() => {});
-    rig.front.intercept = undefined;
     expect(await history()).toEqual(['pending-install']);
     await rig.release('second');
     expect(await (await rig.newDeployer()).run()).toMatchObject({ release: 1 });

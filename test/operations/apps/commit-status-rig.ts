@@ -37,7 +37,11 @@ export async function statusRig() {
     /** Replaces the keys of the Git Secret. */
     async setKeys(keys: Record<string, string>): Promise<void> {
       const secret = await rig.client.get(Secret, metadata);
-      await rig.client.update(Secret, { ...secret, data: {}, stringData: { password: 'read-only', ...keys } });
+      await rig.client.update(Secret, {
+        ...secret,
+        data: {},
+        stringData: { password: 'read-only', ...keys },
+      });
     },
     /** Checks the repository and posts the statuses. Returns the time until a retry. */
     async report(signal = rig.signal): Promise<number | undefined> {

@@ -1,12 +1,15 @@
 /** A deployer rig whose API server the real Helm can reach. It finishes `batch/v1` Jobs, and lists those that ran. */
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { BatchJob } from '../../../api/kinds/resources.ts';
 import { adminUser, InProcessTransport } from '../../../cluster/testing/test-cluster.ts';
+import { tryOrUndefined } from '../../../lib/errors.ts';
+import { pathOf } from '../../kit/program-root.ts';
 import { accountOf, deployerRig } from './deployer-rig.ts';
 
 export type HelmRig = Awaited<ReturnType<typeof helmRig>>;
@@ -29,14 +32,24 @@ export async function helmRig() {
   const stopped = new AbortController();
   const runs: string[] = [];
   const released = new Set<string>();
-  /** Called before each request of Helm. Returning true cuts Helm off from the API server. */
+  /** Called before each request of Helm. Returning true kills Helm. */
   const front: { intercept?: ((method: string, path: string) => boolean) | undefined } = {};
+
+  const home = rig.server.directory;
+  const [bin, pidFile] = [join(home, 'bin'), join(home, 'helm.pid')];
+  await mkdir(bin);
+  const wrapper = `#!/bin/sh\necho $$ > ${pidFile}\nexec ${await pathOf('helm')} "$@"\n`;
+  await writeFile(join(bin, 'helm'), wrapper, { mode: 0o755 });
+  const killHelm = (): void => {
+    const pid = Number(readFileSync(pidFile, 'utf8'));
+    if (pid > 0) tryOrUndefined(() => process.kill(pid, 'SIGKILL'));
+  };
 
   // The first part of the path names the user: `admin`, or the namespace of a deployer.
   const server = createServer(async (request, response) => {
     const [, user = '', path = ''] = /^\/([^/]+)(.*)/.exec(request.url ?? '') ?? [];
     const { method = 'GET', headers } = request;
-    if (front.intercept?.(method, path)) return void response.writeHead(403).end();
+    if (front.intercept?.(method, path)) return void killHelm();
     const gone = new AbortController();
     // The API server delivers events on its virtual clock.
     const ticks = setInterval(() => void rig.clock.advance(50), 50);
@@ -56,7 +69,6 @@ export async function helmRig() {
     }
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const home = rig.server.directory;
   const kubeconfig = async (user: string): Promise<string> => {
     const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}/${user}`;
     const config = {
@@ -67,7 +79,12 @@ export async function helmRig() {
     await writeFile(join(home, user), JSON.stringify(config), { mode: 0o600 });
     return join(home, user);
   };
-  Object.assign(rig.env, { HOME: home, KUBECONFIG: await kubeconfig('default'), HELM_QPS: '1000' });
+  Object.assign(rig.env, {
+    PATH: `${bin}:${rig.env.PATH}`,
+    HOME: home,
+    KUBECONFIG: await kubeconfig('default'),
+    HELM_QPS: '1000',
+  });
   const adminEnv = { ...rig.env, KUBECONFIG: await kubeconfig('admin') };
 
   const finishJob = async ({ metadata, spec, status }: BatchJob): Promise<void> => {
@@ -91,7 +108,7 @@ export async function helmRig() {
     ...rig,
     runs,
     front,
-    kubeconfig,
+    killHelm,
     async release(name: string) {
       released.add(name);
       await finishJob(await client.get(BatchJob, { namespace: 'default', name }));

@@ -3,7 +3,7 @@
  * After any sequence of commits, failures, rollbacks and kills, the objects of an application equal those of a fresh
  * deployment of the running commit, apart from kept data. RELEASE_SEEDS=3,4 selects other seeds.
  */
-import { expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import {
   belongsTo,
   currentRelease,
@@ -27,7 +27,6 @@ interface Source {
   flags: string;
   /** About as many writes as a release takes, with its dry runs. */
   maxWrites: number;
-  /** The seeds that CI runs. */
   seeds: string;
 }
 
@@ -62,12 +61,11 @@ const sources: Record<string, Source> = {
     start: helmRig,
     flags: '--path chart',
     maxWrites: 50,
-    seeds: '1',
+    seeds: '1,2,3',
   },
 };
-const cases = Object.entries(sources).flatMap(([name, { seeds }]) =>
-  (process.env['RELEASE_SEEDS'] ?? seeds).split(',').map((seed) => [name, Number(seed)] as const),
-);
+const seedsOf = ({ seeds }: Source): number[] =>
+  (process.env['RELEASE_SEEDS'] ?? seeds).split(',').map(Number);
 const stepsPerSeed = 8;
 
 const pick = <T>(random: Random, choices: readonly T[]): T => shuffled(choices, random)[0]!;
@@ -150,65 +148,70 @@ async function runUntilKilled(rig: Awaited<ReturnType<Source['start']>>, writes:
   front.intercept = undefined;
 }
 
-test.each(cases)(
-  'an application of %s equals a fresh deployment of its running commit (seed %i)',
-  async (name, seed) => {
-    const [source, random] = [sources[name]!, seededRandom(seed)];
-    const rig = await source.start();
-    onTestFinished(() => rig.stop());
-    const commits = new Map<string | undefined, ReturnType<Source['files']>>();
-    const history: string[] = [];
-    const commit = async (fault: string) => {
-      const files = source.files(randomObjects(random, source, fault));
-      commits.set(await rig.git.push(files), files);
-    };
-    const freshStates = new Map<string | undefined, object>();
-    const deployFresh = async (id: string | undefined) => {
-      const fresh = await source.start();
-      try {
-        await fresh.git.push(commits.get(id)!);
-        await fresh.create(source.flags);
-        expect((await fresh.run()).release).toBe(1);
-        return await stateOf(fresh);
-      } finally {
-        await fresh.stop();
-      }
-    };
-    await commit('none');
-    await rig.create(source.flags);
-    await rig.run();
-    let hasClaim = false;
-    for (let step = 1; step <= stepsPerSeed; step++) {
-      const action = pick(random, [
-        'none',
-        'none',
-        'none',
-        'rollout',
-        'hook',
-        'invalid',
-        'rollback',
-        'rollback',
-      ]);
-      const isRollback = action === 'rollback' && previousRelease((await rig.read()).status) !== undefined;
-      if (isRollback) await rig.gantry('app rollback shop --no-wait');
-      else await commit(action);
-      const killedAfter = random.next() < 0.6 ? 5 + Math.floor(random.next() * source.maxWrites) : undefined;
-      history.push(
-        `${isRollback ? 'rollback' : `commit with fault ${action}`}, killed after write ${killedAfter}`,
-      );
-      if (killedAfter) await runUntilKilled(rig, killedAfter);
-      // The next step then meets a release that is half done.
-      if (killedAfter && step < stepsPerSeed && random.next() < 0.4) continue;
-      const status = await rig.run();
-      const outcome =
-        { rollout: 'RolledBack', hook: 'RolledBack', invalid: 'Rejected' }[action] ?? 'Succeeded';
-      expect(status.releases?.at(-1)?.phase, history.join('\n')).toBe(outcome);
-      const running = currentRelease(status)?.commit;
-      if (!freshStates.has(running)) freshStates.set(running, await deployFresh(running));
-      expect(await stateOf(rig), history.join('\n')).toEqual(freshStates.get(running));
-      const claims = (await rig.client.list(PersistentVolumeClaim)).items.length;
-      expect(claims, 'a claim was deleted').toBeGreaterThanOrEqual(Number(hasClaim));
-      hasClaim = claims > 0;
+async function checkSequence(source: Source, seed: number): Promise<void> {
+  const random = seededRandom(seed);
+  const rig = await source.start();
+  onTestFinished(() => rig.stop());
+  const commits = new Map<string | undefined, ReturnType<Source['files']>>();
+  const history: string[] = [];
+  const commit = async (fault: string) => {
+    const files = source.files(randomObjects(random, source, fault));
+    commits.set(await rig.git.push(files), files);
+  };
+  const freshStates = new Map<string | undefined, object>();
+  const deployFresh = async (id: string | undefined) => {
+    const fresh = await source.start();
+    try {
+      await fresh.git.push(commits.get(id)!);
+      await fresh.create(source.flags);
+      expect((await fresh.run()).release).toBe(1);
+      return await stateOf(fresh);
+    } finally {
+      await fresh.stop();
     }
-  },
-);
+  };
+  await commit('none');
+  await rig.create(source.flags);
+  await rig.run();
+  let hasClaim = false;
+  for (let step = 1; step <= stepsPerSeed; step++) {
+    const action = pick(random, [
+      'none',
+      'none',
+      'none',
+      'rollout',
+      'hook',
+      'invalid',
+      'rollback',
+      'rollback',
+    ]);
+    const isRollback = action === 'rollback' && previousRelease((await rig.read()).status) !== undefined;
+    if (isRollback) await rig.gantry('app rollback shop --no-wait');
+    else await commit(action);
+    const killedAfter = random.next() < 0.6 ? 5 + Math.floor(random.next() * source.maxWrites) : undefined;
+    history.push(
+      `${isRollback ? 'rollback' : `commit with fault ${action}`}, killed after write ${killedAfter}`,
+    );
+    if (killedAfter) await runUntilKilled(rig, killedAfter);
+    // The next step then meets a release that is half done.
+    if (killedAfter && step < stepsPerSeed && random.next() < 0.4) continue;
+    const status = await rig.run();
+    const outcome = { rollout: 'RolledBack', hook: 'RolledBack', invalid: 'Rejected' }[action] ?? 'Succeeded';
+    expect(status.releases?.at(-1)?.phase, history.join('\n')).toBe(outcome);
+    const running = currentRelease(status)?.commit;
+    if (!freshStates.has(running)) freshStates.set(running, await deployFresh(running));
+    expect(await stateOf(rig), history.join('\n')).toEqual(freshStates.get(running));
+    const claims = (await rig.client.list(PersistentVolumeClaim)).items.length;
+    expect(claims, 'a claim was deleted').toBeGreaterThanOrEqual(Number(hasClaim));
+    hasClaim = claims > 0;
+  }
+}
+
+const title = 'an application of %s equals a fresh deployment of its running commit (seed %i)';
+const casesOf = (name: string) => seedsOf(sources[name]!).map((seed) => [name, seed] as const);
+
+test.each(casesOf('manifests'))(title, (name, seed) => checkSequence(sources[name]!, seed));
+
+describe('with Helm', { tags: ['release'] }, () => {
+  test.each(casesOf('chart'))(title, (name, seed) => checkSequence(sources[name]!, seed));
+});

@@ -7,7 +7,6 @@ import { lookbackSeconds } from '../../../../api/kinds/jobs/query-window.ts';
 import type { GateStatus, ReleaseStatus } from '../../../../api/kinds/jobs/staged-release.ts';
 import type { Job, Probe, Task } from '../../../../api/kinds/resources.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
-import type { Caches } from '../../../../client/controller.ts';
 import { type Outgoing, outgoing } from '../../../../controllers/toolkit/outgoing/outgoing.ts';
 import type { TaskFacts } from '../../../../controllers/workloads/job/task-facts.ts';
 import { advanceRelease } from '../../../../controllers/workloads/release/decide.ts';
@@ -20,6 +19,7 @@ import { checkQuery } from '../../../../controllers/workloads/release/gates/prom
 import { countersIn } from '../../../../controllers/workloads/release/gates/proxy-counters.ts';
 import { addressRanges } from '../../../../lib/address-guard.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
+import { plainCaches } from '../../../kit/plain-caches.ts';
 
 const clock = new VirtualClock();
 const now = clock.now() / 1000;
@@ -34,7 +34,7 @@ afterAll(() => void server.close());
 
 function check(response: unknown, allowed = addressRanges('127.0.0.1/32')) {
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const caches = { cache: () => ({ list: () => [] }) } as unknown as Caches;
+  const caches = plainCaches([]);
   const access = outgoing({ namespace: 'default', allowed }, caches);
   return checkQuery(
     { url, query: JSON.stringify(response), max: 1 },
@@ -165,7 +165,7 @@ test.each([
   ['Failed', '3', 'NaN'],
 ])('a query gate reports %s for a value of %s if the stable version has %s', async (result, own, stable) => {
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const caches = { cache: () => ({ list: () => [] }) } as unknown as Caches;
+  const caches = plainCaches([]);
   const access = outgoing({ namespace: 'default', allowed: addressRanges('127.0.0.1/32') }, caches);
   const gate = { url, query: JSON.stringify(vector(['$(TASKS)'])), max: 1 };
   const status = await checkQuery(

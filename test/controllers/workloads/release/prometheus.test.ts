@@ -9,13 +9,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { PrometheusGate } from '../../../../api/kinds/jobs/staged-release.ts';
-import type { Caches } from '../../../../client/controller.ts';
 import { outgoing } from '../../../../controllers/toolkit/outgoing/outgoing.ts';
 import { checkQuery } from '../../../../controllers/workloads/release/gates/prometheus.ts';
 import { addressRanges } from '../../../../lib/address-guard.ts';
 import { systemClock } from '../../../../lib/clock.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { freePorts } from '../../../kit/free-port.ts';
+import { plainCaches } from '../../../kit/plain-caches.ts';
 import { needs, program } from '../../../kit/prerequisites.ts';
 import { textOf } from '../../../structure/source-tree.ts';
 
@@ -45,7 +45,7 @@ function check(
   gate: Partial<PrometheusGate>,
   { canaries = ['fast'], stable = [] as string[], allowed = addressRanges('127.0.0.1/32') } = {},
 ) {
-  const caches = { cache: () => ({ list: () => [] }) } as unknown as Caches;
+  const caches = plainCaches([]);
   return checkQuery(
     { url, query: example, min: 0, max: 30, ...gate },
     { canaries, stable },
