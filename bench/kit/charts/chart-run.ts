@@ -30,6 +30,9 @@ export interface RunOptions {
 /** The cluster writes these objects without naming an owner. */
 const derivedKinds = new Set(['Event', 'Endpoints', 'Lease', 'PersistentVolume', 'IPAddress']);
 
+/** Marks the APIService that the API server registers for a definition. */
+const automanagedLabel = 'kube-aggregator.kubernetes.io/automanaged';
+
 /** The first Ingress makes the cluster generate this Secret. */
 const proxyToken = 'Secret/kube-system/ingress-metrics';
 
@@ -70,9 +73,12 @@ export async function runChart({ name, pki, repository, home, startTool }: RunOp
   async function record(step: Step): Promise<void> {
     await cluster.settle();
     const objects = (await listAll(client)).filter((object) => {
-      const { ownerReferences = [], resourceVersion } = object.metadata;
+      const { ownerReferences = [], labels = {}, resourceVersion } = object.metadata;
       const isDerived =
-        ownerReferences.length > 0 || derivedKinds.has(object.kind) || idOf(object) === proxyToken;
+        ownerReferences.length > 0 ||
+        automanagedLabel in labels ||
+        derivedKinds.has(object.kind) ||
+        idOf(object) === proxyToken;
       return !isDerived && initial.get(idOf(object)) !== resourceVersion;
     });
     states.push({ step, timeMs: systemClock.now(), objects, hooks: events });

@@ -93,8 +93,6 @@ interface Difference {
   /** Set if only one cluster has the object. Otherwise `path` is. */
   onlyIn?: 'Helm' | 'Gantry';
   path?: string;
-  /** Whether the object is a hook for Argo CD, and an ordinary object for plain Helm. */
-  isArgoHook: boolean;
   /** Whether the field in Gantry's cluster is as it was after an earlier step, by default the previous one. */
   isAsAfter(step?: Step): boolean;
 }
@@ -111,8 +109,6 @@ const holdsData = ({ kind }: AnyObject): boolean =>
 const hasHookForDeletion = ({ metadata }: AnyObject): boolean =>
   /-delete/.test(metadata.annotations?.['helm.sh/hook'] ?? '');
 
-const argoGuard = "Argo CD's hooks become Helm's";
-
 /** docs/workloads/application-charts.md documents each of these. */
 const guards: Record<string, (difference: Difference) => boolean> = {
   'claims, namespaces and definitions are never deleted': ({ step, object, onlyIn, path = '', isAsAfter }) =>
@@ -125,11 +121,12 @@ const guards: Record<string, (difference: Difference) => boolean> = {
   'a rollback restores settings that are hooks': ({ step, object, path, isAsAfter }) =>
     isHook(object) &&
     !['Job', 'Pod'].includes(object.kind) &&
-    step in rollbackTargets &&
-    (path === lastApplied || isAsAfter(rollbackTargets[step])),
-  [argoGuard]: ({ isArgoHook, onlyIn, path = '' }) =>
-    isArgoHook &&
-    (onlyIn === 'Gantry' || allocated.test(path) || /^metadata\.annotations\.(meta\.)?helm\.sh\//.test(path)),
+    // A hook that the chart marks as kept still has the restored content after the deletion.
+    (step === 'uninstall'
+      ? isAsAfter()
+      : step in rollbackTargets && (path === lastApplied || isAsAfter(rollbackTargets[step]))),
+  'a rollback does not run a job again': ({ step, object, onlyIn }) =>
+    object.kind === 'Job' && !isHook(object) && step in rollbackTargets && onlyIn === 'Helm',
   'the deletion removes hook objects': ({ step, object, onlyIn }) =>
     isHook(object) &&
     !hasHookForDeletion(object) &&
@@ -159,9 +156,6 @@ export function compareRuns(
   const result: Comparison = { differences: [], guards: new Set() };
   const [normalizeHelm, normalizeGantry] = [normalizer(random), normalizer(random)];
   const history = new Map<Step | undefined, Map<string, Seen>>();
-  const argoHooks = helmStates
-    .flatMap(({ objects }) => objects)
-    .filter((object) => !isHook(object) && object.metadata.annotations?.['argocd.argoproj.io/hook']);
   for (const [index, helmState] of helmStates.entries()) {
     const gantryState = gantryStates[index];
     if (!gantryState) break;
@@ -171,11 +165,7 @@ export function compareRuns(
         result.differences.push(`${step}: ${what}: Helm has ${helm}; Gantry has ${gantry}`);
     };
     report('revisions', revisionsOf(helmState), revisionsOf(gantryState));
-    const hooks = gantryState.hooks.filter(
-      (event) => !argoHooks.some(({ metadata }) => event.endsWith(`/${metadata.name}`)),
-    );
-    if (hooks.length < gantryState.hooks.length) result.guards.add(argoGuard);
-    report('hooks', helmState.hooks.join(', '), hooks.join(', '));
+    report('hooks', helmState.hooks.join(', '), gantryState.hooks.join(', '));
     const [helmObjects, gantryObjects] = [normalizeHelm(helmState), normalizeGantry(gantryState)];
     history.set(step, gantryObjects);
     for (const id of new Set([...helmObjects.keys(), ...gantryObjects.keys()])) {
@@ -191,8 +181,7 @@ export function compareRuns(
           return fields !== undefined && path !== undefined && fields.get(path) === gantry?.fields.get(path);
         };
         const where = path === undefined ? ({ onlyIn: helm ? 'Helm' : 'Gantry' } as const) : { path };
-        const isArgoHook = argoHooks.some((object) => idOf(object) === id);
-        const difference = { isArgoHook, step, object: (helm ?? gantry)!.object, isAsAfter, ...where };
+        const difference = { step, object: (helm ?? gantry)!.object, isAsAfter, ...where };
         const guard = Object.keys(guards).find((name) => guards[name]!(difference));
         if (guard) result.guards.add(guard);
         else if (path)
