@@ -1,6 +1,6 @@
 /** Deletes the Secrets that hold the releases of an application: Gantry's own, and Helm's. */
 import type { Release } from '../../api/kinds/applications/application-shapes.ts';
-import { releaseSecretName } from '../../api/kinds/applications/application-state.ts';
+import { releaseSecretName, usesHelm } from '../../api/kinds/applications/application-state.ts';
 import { type Application, Secret } from '../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
@@ -22,9 +22,9 @@ export async function deleteReleaseSecrets(
 export const helmRecordSelector = (name: string): string => `owner=helm,name=${name}`;
 
 /** Leaves a Helm release of the same name alone, unless the application has taken it over. */
-export async function deleteHelmRecords(client: Client, { metadata, status }: Application): Promise<void> {
-  if (!status.releases?.some(({ helmRevision }) => helmRevision !== undefined)) return;
-  const { namespace, name } = metadata;
+export async function deleteHelmRecords(client: Client, application: Application): Promise<void> {
+  if (!usesHelm(application)) return;
+  const { namespace, name } = application.metadata;
   const { items } = await client.list(Secret, { namespace, labelSelector: helmRecordSelector(name) });
   for (const secret of items) await client.delete(Secret, secret.metadata).catch(undefinedIfNotFound);
 }

@@ -1,8 +1,7 @@
 /** Runs the hooks of Argo CD, and those of Helm that Helm does not run itself. */
-import { applicationAnnotation, hookAnnotation } from '../../api/kinds/applications/application-names.ts';
+import { applicationAnnotation } from '../../api/kinds/applications/application-names.ts';
 import { memberKey, memberOf } from '../../api/kinds/applications/application-state.ts';
 import {
-  entriesOf,
   type HookStage,
   hasDeletePolicy,
   helmStagesOf,
@@ -49,10 +48,6 @@ export interface StageRequest {
   /** Unset for the deletion of the application. */
   release?: number;
   timeoutMs: number;
-}
-
-export function hookEvents(object: AnyObject): string[] {
-  return entriesOf(object, hookAnnotation);
 }
 
 /** Gives each hook with a `generateName` a name that is the same in every release, so that a run replaces the last one. */

@@ -14,6 +14,7 @@ import {
   memberOf,
   releaseSecretName,
   uniqueMembers,
+  usesHelm,
 } from '../../api/kinds/applications/application-state.ts';
 import { hookStagesOf } from '../../api/kinds/applications/sync-annotations.ts';
 import { type Application, Secret } from '../../api/kinds/resources.ts';
@@ -288,6 +289,5 @@ export async function desiredOfRelease(
     }),
   );
   const wanted = await desiredObjects(manifests, access, {});
-  const usesHelm = application.status.releases?.some(({ helmRevision }) => helmRevision !== undefined);
-  return usesHelm ? withLiveReplicas(access, wanted) : wanted;
+  return usesHelm(application) ? withLiveReplicas(access, wanted) : wanted;
 }

@@ -45,6 +45,11 @@ export function appliedRelease(status: ApplicationStatus): Release | undefined {
   return last?.phase === 'RolledBack' ? currentRelease(status) : last;
 }
 
+/** Returns whether a release in the history was Helm's. Otherwise a Helm release of the same name is not the application's. */
+export function usesHelm({ status }: Application): boolean {
+  return status.releases?.some(({ helmRevision }) => helmRevision !== undefined) ?? false;
+}
+
 /** Returns the name of the template from which the application was created, if any. */
 export function templateOf({ spec, status }: Application): string | undefined {
   return spec.source ? undefined : appliedRelease(status)?.template;

@@ -1,6 +1,6 @@
 /** Lets Helm carry out the plan of a rollback, with the chart's hooks for rollbacks. */
 import type { Release } from '../../../api/kinds/applications/application-shapes.ts';
-import { memberOf, uniqueMembers } from '../../../api/kinds/applications/application-state.ts';
+import { memberOf, uniqueMembers, usesHelm } from '../../../api/kinds/applications/application-state.ts';
 import { storeProtections } from '../../../client/rewind-check.ts';
 import type { AppliedObject } from '../../apply/decide-rollback.ts';
 import { changeStatus } from '../app-access.ts';
@@ -37,7 +37,7 @@ export async function rollBackChart(
   { application, release, wanted, timeoutMs }: ChartRun,
   { target, steps }: RollbackPlan,
 ): Promise<AppliedObject[] | undefined> {
-  const revisions = await listRevisions(access);
+  const revisions = usesHelm(application) ? await listRevisions(access) : [];
   const last = revisions.at(-1);
   if (last?.inputs === undefined) return undefined;
   await endInterrupted(access, revisions);

@@ -1,5 +1,5 @@
 /** Lets Helm uninstall the chart of an application, with its hooks for deletion. */
-import { memberOf } from '../../../api/kinds/applications/application-state.ts';
+import { memberOf, usesHelm } from '../../../api/kinds/applications/application-state.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
 import { removeObjects } from '../../../controllers/applications/remove-objects.ts';
 import { removalContext } from '../prune.ts';
@@ -14,7 +14,7 @@ export async function uninstallChart(
   application: Application,
   timeoutMs: number,
 ): Promise<boolean> {
-  const last = (await listRevisions(access)).at(-1);
+  const last = usesHelm(application) ? (await listRevisions(access)).at(-1) : undefined;
   if (last?.inputs === undefined) return false;
   const record = releaseOf(last);
   const all = objectsIn(record.manifest);
