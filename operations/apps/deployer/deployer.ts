@@ -21,7 +21,7 @@ import {
   refsDigest,
 } from '../../../api/kinds/applications/idle-digests.ts';
 import { Application } from '../../../api/kinds/resources.ts';
-import { ApiError } from '../../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { isConditionTrue, withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
@@ -211,7 +211,10 @@ export class Deployer {
       if (!access.signal.aborted) throw error;
     } finally {
       this.#busyAtMs = this.#options.clock.monotonicMs();
-      await progress.close();
+      // A deletion that has succeeded leaves no status to write.
+      await progress.close().catch((error: unknown) => {
+        if (step.type !== 'delete' || !hasReason(error, 'Conflict', 'NotFound')) throw error;
+      });
       this.#loops.statuses.wake();
     }
     return 0;
