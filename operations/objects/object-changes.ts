@@ -20,7 +20,7 @@ export interface Change {
  * replaced by their sizes.
  */
 export function changesBetween(before: AnyObject, after: AnyObject): Change[] {
-  const changes = differences(contentOf(before), contentOf(after), '');
+  const changes = differences(contentOf(before), contentOf(after));
   return after.kind === 'Secret' ? changes.map(withoutSecrets) : changes;
 }
 
@@ -31,7 +31,8 @@ function contentOf({ status: _status, metadata, ...rest }: AnyObject): Json {
   return { ...withSettingsApart(rest), metadata: { labels, annotations } } as Json;
 }
 
-function differences(before: unknown, after: unknown, path: string): Change[] {
+/** Returns one change per differing field of two JSON values, with the values as they are. */
+export function differences(before: unknown, after: unknown, path = ''): Change[] {
   if (sameJson(before, after)) return [];
   if (isJsonObject(before) && isJsonObject(after)) {
     const keys = new Set([...Object.keys(before), ...Object.keys(after)]);

@@ -8,8 +8,9 @@ import {
 import { Application } from '../../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../../api/meta/object-meta.ts';
-import { isJsonObject, type JsonObject, sameJson } from '../../../lib/json.ts';
+import type { JsonObject } from '../../../lib/json.ts';
 import { someNames } from '../../../lib/name-list.ts';
+import { differences } from '../../objects/object-changes.ts';
 import { type AppAccess, readApplication } from '../app-access.ts';
 import { shownMember } from '../prune.ts';
 import { type NewRelease, readChart, readRelease } from '../release-records.ts';
@@ -144,16 +145,6 @@ export async function prepareRecords(access: AppAccess): Promise<(object: AnyObj
     !attempts.some((attempt) => recordOfHook(attempt, object)?.last_run?.phase === 'Succeeded');
 }
 
-function differences(left: unknown, right: unknown, path = ''): string[] {
-  if (sameJson(left, right)) return [];
-  if (Array.isArray(left) && Array.isArray(right) && left.length === right.length)
-    return left.flatMap((item, index) => differences(item, right[index], `${path}[${index}]`));
-  if (!isJsonObject(left) || !isJsonObject(right)) return [path];
-  return Object.keys({ ...left, ...right }).flatMap((key) =>
-    differences(left[key], right[key], path === '' ? key : `${path}.${key}`),
-  );
-}
-
 /** Returns the fields that differ, by the object's name. Ignores hooks, and the metadata that the deployer adds. */
 export function changedFields(
   access: AppAccess,
@@ -170,7 +161,7 @@ export function changedFields(
   const changed = new Map<string, string[]>();
   for (const [key, object] of new Map([...lefts, ...rights])) {
     const [one, other] = [lefts, rights].map((side) => ({ ...side.get(key), metadata: null }));
-    const fields = differences(one, other);
+    const fields = differences(one, other).map(({ path }) => path);
     if (fields.length > 0) changed.set(shownMember(memberOf(object)), fields);
   }
   return changed;
