@@ -103,7 +103,9 @@ test("refs are listed over Git's own protocol", async () => {
   await expect(list(`git://git.example:${port}/a%0Ab`)).rejects.toThrow('control character');
 });
 
-test('refs are listed over SSH, only from a known host', needs(root, sshd, program('ssh')), async () => {
+const withSshd = { tags: ['ci'], ...needs(root, sshd, program('ssh')) };
+
+test('refs are listed over SSH, only from a known host', withSshd, async () => {
   const file = (name: string) => join(server.directory, name);
   for (const name of ['host', 'user'])
     await execa('ssh-keygen', ['-t', 'ed25519', '-N', '', '-f', file(name)]);
