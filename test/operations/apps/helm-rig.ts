@@ -98,10 +98,15 @@ export async function helmRig() {
     await client.patch(BatchJob, metadata, { type: 'merge', body }, { subresource: 'status' });
   };
   const finishing = (async () => {
-    for await (const { type, object } of client.watch(BatchJob, { signal: stopped.signal })) {
-      if (type === 'ADDED') runs.push(object.metadata.name);
-      if (type === 'ADDED') await finishJob(object).catch(() => {});
-    }
+    const seen = new Set<string | undefined>();
+    // The API server ends a watch after half an hour of virtual time, and a new one lists the jobs again.
+    while (!stopped.signal.aborted)
+      for await (const { type, object } of client.watch(BatchJob, { signal: stopped.signal })) {
+        if (type !== 'ADDED' || seen.has(object.metadata.uid)) continue;
+        seen.add(object.metadata.uid);
+        runs.push(object.metadata.name);
+        await finishJob(object).catch(() => {});
+      }
   })().catch(() => {});
 
   return {
