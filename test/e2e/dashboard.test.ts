@@ -157,6 +157,11 @@ it('runs a cron job now, and shows its result and the log of each container', as
   await shows('uploaded', page.getByRole('log'));
   await page.getByRole('searchbox').fill('nobody');
   await shows('No matching lines');
+  const [job] = /dump-\w+/.exec(page.url())!;
+  await cluster.gantry(['delete', 'tasks', '-l', `gantry.dev/job=${job}`], { reject: true });
+  await shows(/^No task runs. This is the log of the last one, dump-/);
+  await button('upload').click();
+  await shows('uploaded', page.getByRole('log'));
   await act('Delete', /job\/dump-\w+ deleted/);
   await shows('does not exist');
 });

@@ -14,8 +14,11 @@ function logPath({ namespace = '', name }: Omit<ObjectAddress, 'type'>): string 
   return `/apis/gantry.dev/v1/namespaces/${encodeURIComponent(namespace)}/tasks/${encodeURIComponent(name)}/log`;
 }
 
-/** Shows the log of one of a workload's tasks. Starts with the least healthy task, and keeps it while it exists. */
-export function WorkloadLogs(selection: Selection) {
+/**
+ * Shows the log of one of a workload's tasks. Starts with the least healthy task, and keeps it while it exists.
+ * `target` names the workload, as in `job/web`, so that one without tasks can show the log of its last.
+ */
+export function WorkloadLogs({ target, ...selection }: Selection & { target: string }) {
   const tasks = useLive('list', { ...selection, types: ['tasks'], sort: 'Health', limit: maxPageSize });
   const [chosen, choose] = useState<string>();
   const rows = tasks.data?.rows ?? [];
@@ -35,11 +38,30 @@ export function WorkloadLogs(selection: Selection) {
           name ? (
             <NamedTaskLog type="tasks" namespace={selection.namespace} name={name} />
           ) : (
-            <Empty title="No tasks">The timeline under Activity links to the logs of deleted tasks.</Empty>
+            <LastTaskLog namespace={selection.namespace} target={target} />
           )
         }
       </Loaded>
     </Card>
+  );
+}
+
+/** The timeline records the end of a task shortly after its deletion, so this view asks again. */
+function LastTaskLog({ namespace, target }: { namespace: string | undefined; target: string }) {
+  const timeline = useFetched<TimelineEntry[]>(withQuery('/timeline', { namespace, target }), {
+    everyMs: 5000,
+  });
+  const { name, ended } = timeline.data?.findLast((entry) => entry.ended) ?? {};
+  if (!name || !ended) return <Empty title="No tasks" />;
+  const { uid, node, containers } = ended;
+  return (
+    <>
+      <p>
+        No task runs. This is the log of the last one, {name}. The timeline under Activity links to earlier
+        ones.
+      </p>
+      <Log key={uid} path={logPath({ namespace, name })} containers={containers} query={{ uid, node }} />
+    </>
   );
 }
 

@@ -12,7 +12,11 @@ export const frameworkView: KindView = {
       <TasksCard namespace={address.namespace} labelSelector={`${frameworkLabel}=${address.name}`} />
     </>
   ),
-  Logs: ({ address }) => (
-    <WorkloadLogs namespace={address.namespace} labelSelector={`${frameworkLabel}=${address.name}`} />
+  Logs: ({ address, on }) => (
+    <WorkloadLogs
+      target={on.target}
+      namespace={address.namespace}
+      labelSelector={`${frameworkLabel}=${address.name}`}
+    />
   ),
 };

@@ -54,8 +54,8 @@ export const workloadView: KindView = {
   ),
   Actions,
   Activity,
-  Logs: ({ object, address }) => (
-    <WorkloadLogs namespace={address.namespace} labelSelector={taskSelectorOf(object)} />
+  Logs: ({ object, address, on }) => (
+    <WorkloadLogs target={on.target} namespace={address.namespace} labelSelector={taskSelectorOf(object)} />
   ),
 };
 
