@@ -70,7 +70,7 @@ export const listApps: CommandFunction<{ allNamespaces?: boolean }> = async (
       ]);
       const why = health ? !isWorking(health) && health.message : message;
       notes.push(
-        ...(why ? [`${name}: ${why.split('\n')[0]}`] : []),
+        ...(why ? [`${name}: ${firstLine(why)}`] : []),
         ...drift.map((text) => `${name} has drifted: ${text}`),
       );
     }
@@ -84,6 +84,9 @@ export const listApps: CommandFunction<{ allNamespaces?: boolean }> = async (
   if (notes.length > 0) io.out(printable(`\n${notes.join('\n')}\n`, io));
   return 0;
 };
+
+/** Leaves out the words that announce the lines below, such as those of a log. */
+const firstLine = (message: string): string => message.replace(/(; [^;\n]*:)?\n[\s\S]*/, '');
 
 export const appHistory: CommandFunction = async (context, [name = '']) => {
   const { io, clock } = context;

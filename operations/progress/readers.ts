@@ -3,8 +3,9 @@
  * its traits declare, so a new workload kind needs no entry here.
  */
 import { traitsOf } from '../../api/kinds/names.ts';
-import type { Job } from '../../api/kinds/resources.ts';
+import { type BatchJob, type Job, Task } from '../../api/kinds/resources.ts';
 import { taskSelectorOf } from '../../api/kinds/workloads/task-selector.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import { causeText } from '../../api/meta/health.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -12,7 +13,7 @@ import { healthReader } from '../objects/health-reader.ts';
 import type { Fetched } from '../objects/object-source.ts';
 import type { WatchContext } from '../watch/streams.ts';
 import { withoutProgramText } from '../why/redaction.ts';
-import { explainStuck, type FollowedJobs } from './job-failure.ts';
+import { explainStuck, type FollowedJobs, lastExitAmong } from './job-failure.ts';
 import { jobProgress } from './job-progress.ts';
 import { type Progress, unobservedProgress } from './progress.ts';
 import { batchJobProgress, workflowProgress } from './run-progress.ts';
@@ -34,7 +35,7 @@ const readers: Readonly<Record<string, Reader>> = {
   'gantry.dev/v1 Job': readJob,
   'gantry.dev/v1 Workflow': workflowProgress,
   'gantry.dev/v1 FleetDeployment': fleetProgress,
-  'batch/v1 Job': batchJobProgress,
+  'batch/v1 Job': readBatchJob,
 };
 
 export async function readProgress(object: AnyObject, context: ReadContext): Promise<Progress> {
@@ -69,6 +70,15 @@ async function readJob(job: Job, context: ReadContext): Promise<Progress> {
   if (config) return { state: 'underway', text: `waiting for the job controller to observe ${config}` };
   const progress = jobProgress(job, { since, nowMs: clock.now() });
   return progress.state === 'stuck' ? explainStuck(context, job, { progress, followed }) : progress;
+}
+
+async function readBatchJob(job: BatchJob, context: ReadContext): Promise<Progress> {
+  const progress = batchJobProgress(job);
+  if (progress.state !== 'stuck' || job.spec.suspend) return progress;
+  const scope = { namespace: job.metadata.namespace, labelSelector: taskSelectorOf(job) };
+  const tasks = await context.client.list(Task, scope).catch(undefinedIf('Forbidden'));
+  const lines = await lastExitAmong(context, tasks?.items ?? []);
+  return { ...progress, text: [progress.text, ...lines].join('\n  ') };
 }
 
 /** Derives progress from health. A degraded or unavailable workload counts as underway, because it may recover. */

@@ -215,3 +215,21 @@ test('a canary update cannot be promoted while it waits for its migration', asyn
   await apply(canary('v2'));
   expect((await line.gantry('rollout promote job/api')).err).toContain('before its update has started');
 });
+
+test('the failure of a batch/v1 Job shows the end of its log', async () => {
+  await onClock(line.cluster.clock, plane.stopControllers());
+  const isChosen = (name: string) => name === 'job' || name === 'batch-job';
+  plane.startControllers(undefined, { clock: line.cluster.clock, isChosen });
+  outcome = 'Failed';
+  const { code, err } = await apply(`apiVersion: batch/v1
+kind: Job
+metadata: {name: migrate}
+spec:
+  backoffLimit: 0
+  template: {spec: {restartPolicy: Never, containers: [{name: main, image: shop, command: [migrate]}]}}
+`);
+  expect([code, err]).toEqual([
+    1,
+    expect.stringContaining('last log lines:\n    column "price" already exists'),
+  ]);
+});

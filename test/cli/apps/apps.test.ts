@@ -179,6 +179,15 @@ test('a finished migration may be deleted, but a missing service or a failed fir
   expect(await healthIn()).toContain('shop: job/api does not exist');
 });
 
+test('the list shows the first line of a problem, without the words that announce a log', async () => {
+  await line.gantry('app create shop --git https://git.example.com/shop.git --no-wait');
+  const message = 'task/api-0 keeps failing: exit code 1; its last log lines:\n  no database';
+  const conditions = [{ type: 'SourceAvailable', status: 'False', reason: 'Unreachable', message }];
+  const patch = { type: 'merge', body: { status: { conditions } } } as const;
+  await client.patch(Application, key('shop'), patch, { subresource: 'status' });
+  expect((await line.gantry('app list')).out).toMatch(/\nshop: task\/api-0 keeps failing: exit code 1\n$/);
+});
+
 describe('deleting an application', () => {
   test('deletes its objects and releases, and keeps its claims', async () => {
     await apply('', service('api', 'shop:1'), claim('data'), quota);
