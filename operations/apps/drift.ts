@@ -1,4 +1,5 @@
 /** Compares the objects in the cluster with those of the running release, by a dry run on the API server. */
+import { fieldManagerAnnotation } from '../../api/kinds/applications/application-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { isJsonObject, sameJson } from '../../lib/json.ts';
@@ -43,7 +44,12 @@ function contentOf({
   metadata: { labels, annotations = {} },
   ...content
 }: AnyObject): object {
-  const { [lastAppliedAnnotation]: _lastApplied, ...others } = annotations;
+  // These record only how the object was written.
+  const {
+    [lastAppliedAnnotation]: _lastApplied,
+    [fieldManagerAnnotation]: _manager,
+    ...others
+  } = annotations;
   return { ...content, metadata: { labels, annotations: others } };
 }
 

@@ -1,9 +1,10 @@
 /** Adapts the objects of a chart to Helm's way of applying them, and observes what Helm did to them. */
-import { fieldManagerAnnotation, helmManager } from '../../../api/kinds/applications/application-names.ts';
+import { helmManager } from '../../../api/kinds/applications/application-names.ts';
 import { belongsTo } from '../../../api/kinds/applications/application-state.ts';
 import { isKind } from '../../../api/kinds/health/related.ts';
+import { traitsOf } from '../../../api/kinds/names.ts';
 import { Event, Secret } from '../../../api/kinds/resources.ts';
-import { hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { valueAt } from '../../../api/meta/field-path.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../../lib/json.ts';
@@ -13,43 +14,6 @@ import { autoscaledReplicas } from '../../apply/scaled-replicas.ts';
 import { clientSideManager, serverSideManager, takeOver } from '../../apply/server-side-apply.ts';
 import { shownName } from '../../objects/resource-names.ts';
 import type { AppAccess } from '../app-access.ts';
-import { isChartHook, withAnnotations } from './chart-hooks.ts';
-
-export const isAppliedOnServer = (objects: readonly AnyObject[]): boolean =>
-  objects.some(({ metadata }) => metadata.annotations?.[fieldManagerAnnotation] !== undefined);
-
-/**
- * Returns the objects as Helm applies them on the server, so that Gantry's dry runs predict Helm's writes. Returns them
- * without those marks if the API server refuses one in that form, as it does for a port or a variable that occurs twice.
- */
-export async function forHelm(
-  { client, namespace, name }: AppAccess,
-  wanted: readonly DesiredObject[],
-  hasServerSideApply: boolean,
-): Promise<DesiredObject[]> {
-  const plain = wanted.map((one) => ({ ...one, object: withEncodedData(one.object) }));
-  if (!hasServerSideApply) return plain;
-  for (const { resource, object } of plain) {
-    if (resource.verbs.length === 0 || object.spec === undefined) continue;
-    const patch = { type: 'apply', body: object, fieldManager: helmManager, force: true } as const;
-    const isRefused = await client.patch(resource, object.metadata, patch, { dryRun: true }).then(
-      () => false,
-      (error: unknown) => hasReason(error, 'BadRequest'),
-    );
-    if (isRefused) return plain;
-  }
-  const marks = {
-    [fieldManagerAnnotation]: helmManager,
-    'meta.helm.sh/release-name': name,
-    'meta.helm.sh/release-namespace': namespace,
-  };
-  return plain.map((one) => {
-    if (isChartHook(one.object)) return one;
-    const object = withAnnotations(one.object, marks);
-    object.metadata.labels = { ...object.metadata.labels, 'app.kubernetes.io/managed-by': 'Helm' };
-    return { ...one, object };
-  });
-}
 
 /** No way of applying removes a key that has left `stringData`, because the Secret holds it in `data`. */
 export function withEncodedData(object: AnyObject): AnyObject {
@@ -107,7 +71,10 @@ export async function transferFields(access: AppAccess, one: DesiredObject, live
   await takeOver(access.client, one.resource, { live: asClientSide, fieldManager: helmManager });
 }
 
-/** Reports what Helm did to each object. `before` has the live objects from before, in the same order. */
+/**
+ * Reports what Helm did to each object. `before` has the live objects from before, in the same order. Throws ApiError
+ * Conflict if a workload is gone without a trace, because its success cannot be observed.
+ */
 export async function observeWrites(
   access: AppAccess,
   wanted: readonly DesiredObject[],
@@ -117,12 +84,15 @@ export async function observeWrites(
   for (const [index, one] of wanted.entries()) {
     const earlier = before[index];
     const object = (await readLive(access, one)) ?? (await expiredRun(access, one));
+    const shown = shownName(one.resource, one.object.metadata.name);
+    if (!object && traitsOf(one.object).workload)
+      throw new ApiError('Conflict', `${shown} was deleted before its result could be read`);
     if (!object) continue;
     const versionOf = ({ metadata }: AnyObject): unknown => metadata.generation ?? metadata.resourceVersion;
     const isNew = earlier?.metadata.uid !== object.metadata.uid;
     const verb = isNew ? 'created' : versionOf(earlier!) === versionOf(object) ? 'unchanged' : 'configured';
     applied.push({ verb, object, resource: one.resource, ...(earlier && { before: earlier }) });
-    if (verb !== 'unchanged') access.onProgress(`${shownName(one.resource, object.metadata.name)} ${verb}`);
+    if (verb !== 'unchanged') access.onProgress(`${shown} ${verb}`);
   }
   return applied;
 }

@@ -116,11 +116,6 @@ export async function runOperation(access: HelmAccess, command: HelmCommand): Pr
         : undefined;
     const redact = await storedReleaseRedaction(access, contents);
     const where = hook ? `the hook ${shownMember(memberOf(hook))} did not succeed: ` : '';
-    throw new ApiError('Conflict', cause ?? `${where}${redact(withoutLogLines(error.message))}`);
+    throw new ApiError('Conflict', cause ?? `${where}${redact(error.message)}`);
   }
-}
-
-/** Helm 4 logs an error before it prints it. */
-function withoutLogLines(message: string): string {
-  return message.replace(/^(helm \w+: )[\s\S]*?^Error: /m, '$1').replace(/^(helm \w+: )Error: /, '$1');
 }

@@ -2,6 +2,7 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import type { JsonObject } from '../../../lib/json.ts';
 import type { AppAccess } from '../app-access.ts';
@@ -58,7 +59,14 @@ export async function runHelm(
     { directory: tmpdir(), env, signal },
     ['helm', verb, name, ...args, ...flags],
     maxRunMs(timeoutMs),
-  );
+  ).catch(throwHelmError);
+}
+
+/** Helm 4 logs an error before it prints it, after a prefix in capitals that the redaction of secrets would hide. */
+export function throwHelmError(error: unknown): never {
+  if (!hasReason(error, 'BadRequest')) throw error;
+  const prefix = /^(helm \w+: )(?:[\s\S]*?\n)??Error: (?:[A-Z]+ FAILED: )?/;
+  throw new ApiError('BadRequest', error.message.replace(prefix, '$1'));
 }
 
 /** A release has had this time for each of its hooks, and charts have up to a few dozen. Timers end at 2^31 ms. */

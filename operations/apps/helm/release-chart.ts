@@ -1,5 +1,4 @@
 /** Releases a chart: Helm installs or upgrades it, and the deployer waits for its workloads. */
-import { isGood } from '../../../api/kinds/applications/application-state.ts';
 import { isKind } from '../../../api/kinds/health/related.ts';
 import { BatchJob, Pod } from '../../../api/kinds/resources.ts';
 import type { DesiredObject } from '../../apply/manifest-objects.ts';
@@ -8,7 +7,7 @@ import { runHooks } from '../hooks.ts';
 import { isRun } from '../plan/object-roles.ts';
 import { isChartHook, withoutEvents } from './chart-hooks.ts';
 import type { HelmAccess, StoredChart } from './helm-program.ts';
-import { type ChartRun, upgradeChart } from './upgrade-chart.ts';
+import { type ChartRun, hasRevisionRun, upgradeChart } from './upgrade-chart.ts';
 
 export async function releaseChart(
   access: HelmAccess,
@@ -28,10 +27,7 @@ function hooksForDeployer({ application, release, wanted }: ChartRun): DesiredOb
   const hooks = wanted.filter(({ object }) => isChartHook(object));
   const isForeignToHelm = ({ object }: DesiredObject): boolean =>
     isRun({ object }) && !isKind(object, BatchJob) && !isKind(object, Pod);
-  const hasRun = application.status.releases?.some(
-    (each) => isGood(each) && each.helmRevision === release.helmRevision,
-  );
-  if (hasRun || !hooks.some(isForeignToHelm)) return [];
+  if (hasRevisionRun(application, release) || !hooks.some(isForeignToHelm)) return [];
   const suffix = release.helmRevision === 1 ? '-install' : '-upgrade';
   return hooks.flatMap((one) =>
     withoutEvents(one.object, (event) => !event.endsWith(suffix)).map((object) => ({ ...one, object })),

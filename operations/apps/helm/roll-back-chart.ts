@@ -6,8 +6,9 @@ import type { AppliedObject } from '../../apply/decide-rollback.ts';
 import { changeStatus } from '../app-access.ts';
 import { handOver } from '../plan/hand-over.ts';
 import { type RollbackStep, resultOf, writeSteps, writesOf } from '../plan/rollback-plan.ts';
+import { isAppliedOnServer } from './apply-method.ts';
 import { isChartHook, prepareHooks, runsOn } from './chart-hooks.ts';
-import { isAppliedOnServer, observeWrites, transferFields } from './chart-objects.ts';
+import { transferFields } from './chart-objects.ts';
 import { runOperation, secretsIn, withManifest, withoutDeletions } from './helm-operation.ts';
 import { type HelmAccess, storedChartOf, withRenderedChart } from './helm-program.ts';
 import {
@@ -20,7 +21,7 @@ import {
   type Revision,
   releaseOf,
 } from './helm-records.ts';
-import { type ChartRun, setRevision, writeFlags } from './upgrade-chart.ts';
+import { type ChartRun, finishWrites, setRevision, writeFlags } from './upgrade-chart.ts';
 
 export interface RollbackPlan {
   /** Unset if the release has just left the history. */
@@ -46,7 +47,7 @@ export async function rollBackChart(
   const [forHelm, others] = [steps.filter(isForHelm), steps.filter((step) => !isForHelm(step))];
   const members = forHelm.map((step) => step.wanted);
   const observe = (): Promise<AppliedObject[]> =>
-    observeWrites(
+    finishWrites(
       access,
       members,
       forHelm.map(({ live }) => live),
@@ -75,7 +76,11 @@ export async function rollBackChart(
     status.objects = uniqueMembers([...listed, ...(status.objects ?? [])]);
   });
   const revision = last.number + 1;
-  const { flags, adoption } = await writeFlags(access, { application, objects: [...objects, ...hooks] });
+  const { flags, adoption } = await writeFlags(access, {
+    application,
+    operation: 'rollback',
+    objects: [...objects, ...hooks],
+  });
   const command = {
     revision,
     timeoutMs,

@@ -7,9 +7,11 @@ import { applicationAnnotation } from '../../../api/kinds/applications/applicati
 import type { Member, Release } from '../../../api/kinds/applications/application-shapes.ts';
 import {
   applicationKeyOf,
+  isGood,
   memberOf,
   uniqueMembers,
 } from '../../../api/kinds/applications/application-state.ts';
+import { isCustomKind } from '../../../api/kinds/names.ts';
 import type { Application, Job } from '../../../api/kinds/resources.ts';
 import { undefinedIf } from '../../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../../api/meta/object-meta.ts';
@@ -18,11 +20,14 @@ import type { AppliedObject } from '../../apply/decide-rollback.ts';
 import type { DesiredObject } from '../../apply/manifest-objects.ts';
 import { deletePreviousRun, isRerunnable } from '../../apply/rerun.ts';
 import { type AppAccess, changeStatus } from '../app-access.ts';
+import { restoreObjects } from '../apply-release.ts';
+import { findDrift } from '../drift.ts';
 import { handOver } from '../plan/hand-over.ts';
 import { settingsFor } from '../plan/write-objects.ts';
 import { removalContext } from '../prune.ts';
-import { isChartHook, prepareHooks, withoutFinishedRuns } from './chart-hooks.ts';
-import { isAppliedOnServer, observeWrites, readLive, transferFields } from './chart-objects.ts';
+import { hasAmbiguousList, isAppliedOnServer } from './apply-method.ts';
+import { hookEvents, isChartHook, type Operation, prepareHooks, withoutFinishedRuns } from './chart-hooks.ts';
+import { observeWrites, readLive, transferFields } from './chart-objects.ts';
 import { keyIn, runOperation, secretsIn, withoutDeletions } from './helm-operation.ts';
 import { type HelmAccess, helmFeatures, type StoredChart, withRenderedChart } from './helm-program.ts';
 import {
@@ -46,10 +51,18 @@ export interface ChartRun {
 /** Each of an application's ten releases can take two revisions, if it fails and is rolled back. */
 const maxRevisions = 20;
 
+/** Returns whether another release has succeeded with the same revision of Helm. */
+export const hasRevisionRun = ({ status }: Application, { helmRevision }: Release): boolean =>
+  status.releases?.some((each) => isGood(each) && each.helmRevision === helmRevision) ?? false;
+
 /** Returns the flags that every operation which writes objects has. */
 export async function writeFlags(
   access: HelmAccess,
-  { application, objects }: { application: Application; objects: readonly AnyObject[] },
+  {
+    application,
+    operation,
+    objects,
+  }: { application: Application; operation: Operation; objects: readonly AnyObject[] },
 ): Promise<{ flags: string[]; adoption: string[] }> {
   const { adoption, hasServerSideApply } = await helmFeatures(access);
   const method = isAppliedOnServer(objects)
@@ -58,7 +71,7 @@ export async function writeFlags(
   // The deployer's own wait ends early if a task keeps failing, so Helm waits only if a hook depends on it.
   const waits =
     application.spec.waitBeforePostHooks &&
-    objects.some(({ metadata }) => metadata.annotations?.['helm.sh/hook']?.includes('post-'));
+    objects.some((object) => hookEvents(object).includes(`post-${operation}`));
   return {
     flags: [
       `--history-max=${maxRevisions}`,
@@ -92,7 +105,12 @@ export async function upgradeChart(
   const last = revisions.at(-1);
   const attempt =
     last && last.number === release.helmRevision && last.inputs === chart.inputs ? last : undefined;
-  if (attempt?.status === 'deployed') return observeWrites(access, members, before);
+  if (attempt?.status === 'deployed') {
+    // The jobs of a revision that has succeeded before may have expired long ago.
+    const isDue = (_: unknown, index: number): boolean =>
+      !hasRevisionRun(application, release) || !!before[index];
+    return finishWrites(access, members.filter(isDue), before.filter(isDue));
+  }
 
   if (attempt) revisions.pop();
   await endInterrupted(access, revisions);
@@ -119,7 +137,7 @@ export async function upgradeChart(
       if (live) await transferFields(access, one, live);
     }
   const all = [...objects, ...hooks];
-  const { flags, adoption } = await writeFlags(access, { application, objects: all });
+  const { flags, adoption } = await writeFlags(access, { application, operation, objects: all });
   const labels = `--labels=${inputsLabel}=${chart.inputs}`;
   await withoutDeletions(access, { from, objects }, () =>
     withRenderedChart(chart, all, async (chartArgs) => {
@@ -128,6 +146,24 @@ export async function upgradeChart(
       await runOperation(access, { args, revision, timeoutMs, contents: [...secretsIn(all), chart.values] });
     }),
   );
+  return finishWrites(access, members, before);
+}
+
+/** Corrects the lists that Helm's patches have got wrong, and returns what has happened to each object. */
+export async function finishWrites(
+  access: AppAccess,
+  members: readonly DesiredObject[],
+  before: readonly (AnyObject | undefined)[],
+): Promise<AppliedObject[]> {
+  const doubtful = members.filter(
+    ({ object }, index) =>
+      before[index] &&
+      !isCustomKind(object) &&
+      !isAppliedOnServer([object]) &&
+      hasAmbiguousList([object.spec, before[index].spec]),
+  );
+  const wrong = (await findDrift(access, doubtful)).map(({ wanted }) => wanted);
+  await restoreObjects(access, wrong);
   return observeWrites(access, members, before);
 }
 

@@ -16,6 +16,7 @@ import { type DesiredObject, withManifestPosition } from '../../apply/manifest-o
 import { endingVolumeNotes } from '../../history/ephemeral-data.ts';
 import { shownName } from '../../objects/resource-names.ts';
 import type { AppAccess } from '../app-access.ts';
+import { withCurrentMethod } from '../helm/apply-method.ts';
 import { handOver, planHandOver } from './hand-over.ts';
 import { isLastingHook, isRestorable } from './object-roles.ts';
 import { applyInOrder, type Release, ReleaseDryRun } from './write-objects.ts';
@@ -55,7 +56,10 @@ export async function planRollback(
   wanted: readonly DesiredObject[],
   options: RollbackOptions = {},
 ): Promise<RollbackStep[]> {
-  const steps = await planObjects(access, wanted, { ...options, release: rollbackTo(wanted) });
+  const steps = await planObjects(access, await withCurrentMethod(access, wanted), {
+    ...options,
+    release: rollbackTo(wanted),
+  });
   await planHandOver(access, resultOf(steps), writesOf(steps));
   return steps;
 }

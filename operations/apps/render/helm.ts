@@ -7,7 +7,7 @@ import { isWithin } from '../../../lib/platform.ts';
 import { type Manifest, parseManifests } from '../../apply/manifest.ts';
 import { withHelmHooks } from '../helm/argo-hooks.ts';
 import { hookEvents, isChartHook, runsOn, withAnnotations } from '../helm/chart-hooks.ts';
-import { helmFeatures } from '../helm/helm-program.ts';
+import { helmFeatures, throwHelmError } from '../helm/helm-program.ts';
 import type { HelmRelease } from '../helm/helm-records.ts';
 import { changedFields, prepareRecords } from '../helm/plan-chart.ts';
 import { requireObjectLimit } from '../release-records.ts';
@@ -29,6 +29,7 @@ export async function renderChart(request: RenderRequest): Promise<Manifest[]> {
     ? readdirSync(templates, { recursive: true, encoding: 'utf8' })
     : [])
     if (file.endsWith('.age')) rmSync(join(templates, file));
+  warnOfNestedDependencies(request, folder);
   await fetchDependencies(request, folder);
   const chart = [
     `./${folder}`,
@@ -43,7 +44,13 @@ export async function renderChart(request: RenderRequest): Promise<Manifest[]> {
   const { adoption } = await helmFeatures(request);
   const dryRun = async (): Promise<HelmRelease> => {
     const flags = ['--install', '--reset-values', '--dry-run=server', '--output=json', ...adoption];
-    const { stdout, stderr } = await runTool(request, ['helm', 'upgrade', access.name, ...chart, ...flags]);
+    const { stdout, stderr } = await runTool(request, [
+      'helm',
+      'upgrade',
+      access.name,
+      ...chart,
+      ...flags,
+    ]).catch(throwHelmError);
     for (const line of stderr.split('\n'))
       if (line.trim() !== '' && !line.includes('contains CRDs')) onWarning(`helm: ${line}`);
     return JSON.parse(stdout);
@@ -73,13 +80,32 @@ function asUpgradeHook(hook: AnyObject): AnyObject {
   });
 }
 
+function missingDependencies(folder: string): string[] {
+  const present = existsSync(join(folder, 'charts')) ? readdirSync(join(folder, 'charts')) : [];
+  return dependenciesOf(folder)
+    .map(({ name }) => String(name))
+    .filter((name) => !present.some((file) => file === name || file.startsWith(`${name}-`)));
+}
+
+/** Helm downloads only the dependencies of the top chart, and renders a subchart without its missing ones. */
+function warnOfNestedDependencies({ directory, onWarning }: RenderRequest, chart: string): void {
+  for (const { name, repository } of dependenciesOf(join(directory, chart))) {
+    const isLocal = String(repository).startsWith('file://');
+    const subchart = join(chart, isLocal ? String(repository).slice(7) : `charts/${name}`);
+    if (!isWithin(directory, join(directory, subchart))) continue;
+    const missing = missingDependencies(join(directory, subchart));
+    if (missing.length > 0)
+      onWarning(
+        `${subchart}/Chart.yaml depends on ${missing.join(', ')}, which Helm leaves out; run 'helm dependency build ${subchart}', and commit its folder charts`,
+      );
+  }
+}
+
 /** Downloads the charts that the chart depends on, unless the repository has them. */
 async function fetchDependencies(request: RenderRequest, chart: string): Promise<void> {
   const folder = join(request.directory, chart);
   const dependencies = dependenciesOf(folder);
-  const present = existsSync(join(folder, 'charts')) ? readdirSync(join(folder, 'charts')) : [];
-  if (dependencies.every(({ name }) => present.some((file) => file === name || file.startsWith(`${name}-`))))
-    return;
+  if (missingDependencies(folder).length === 0) return;
   const repositories = new Set(
     dependencies.map(({ repository }) => String(repository)).filter((url) => /^https?:/.test(url)),
   );

@@ -15,6 +15,7 @@ import {
 } from '../../../api/kinds/resources.ts';
 import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { attemptOf } from '../../../operations/apps/deployer/decide.ts';
+import { writeFlags } from '../../../operations/apps/helm/upgrade-chart.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { claim, imageOf, list, object, service, settings } from './app-objects.ts';
@@ -34,6 +35,20 @@ const templates = (...objects: (object | string)[]) => ({
     .map((one) => (typeof one === 'string' ? one : JSON.stringify(one)))
     .join('\n---\n'),
 });
+/** The release does not wait for a paused Deployment. */
+const pausedDeployment = (container: object = {}, spec: object = {}) =>
+  object('apps/v1', 'Deployment', 'web', {
+    spec: {
+      replicas: 1,
+      paused: true,
+      selector: { matchLabels: { app: 'web' } },
+      template: {
+        metadata: { labels: { app: 'web' } },
+        spec: { containers: [{ name: 'main', image: 'shop:1', ...container }] },
+      },
+      ...spec,
+    },
+  });
 const secret = (name: string, stringData: object) => object('v1', 'Secret', name, { stringData });
 const dataOf = async (name: string) => (await rig.client.get(Secret, key(name))).data;
 const level = async () => (await rig.client.get(ConfigMap, key('settings'))).data?.['level'];
@@ -236,6 +251,34 @@ describe('a chart', needs(program('helm')), () => {
     expect(rig.runs).toEqual(['migrate']);
   });
 
+  test('fails if a job is gone and nothing shows its result', async () => {
+    const job = batchJob('migrate', 'slow');
+    Object.assign(job.spec, { ttlSecondsAfterFinished: 0 });
+    rig.front.intercept = (method, path) => {
+      // Helm's last request marks its record as deployed.
+      if (method === 'PUT' && path.includes('/secrets/'))
+        void rig.client.delete(BatchJob, key('migrate'), { propagationPolicy: 'Background' }).catch(() => {});
+      return false;
+    };
+    expect(await deploy(templates(job))).toMatchObject({
+      phase: 'Failed',
+      message: expect.stringContaining('migrate was deleted before its result could be read'),
+    });
+  });
+
+  test('lets Helm wait for its workloads only if a hook of the same operation follows them', async () => {
+    const application = { spec: { waitBeforePostHooks: true } } as Application;
+    const waits = async (events: string) => {
+      const objects = [batchJob('hook', '1', hook(events))];
+      const { flags } = await writeFlags(rig as never, { application, operation: 'upgrade', objects });
+      return flags.includes('--wait');
+    };
+    expect([await waits('post-install, post-upgrade'), await waits('post-delete,post-install')]).toEqual([
+      true,
+      false,
+    ]);
+  });
+
   // Public case 84
   test('creates the missing definitions of its enabled charts first, and leaves existing ones', async () => {
     const definition = (kind: string, description: string) =>
@@ -343,17 +386,7 @@ describe('a chart', needs(program('helm')), () => {
   });
 
   test('never loses a claim that is a hook, and keeps autoscaled replicas', async () => {
-    const web = object('apps/v1', 'Deployment', 'web', {
-      spec: {
-        replicas: 1,
-        paused: true,
-        selector: { matchLabels: { app: 'web' } },
-        template: {
-          metadata: { labels: { app: 'web' } },
-          spec: { containers: [{ name: 'main', image: 'shop:1' }] },
-        },
-      },
-    });
+    const web = pausedDeployment();
     const chart = (tag: string) =>
       templates(annotated(claim('data'), hook('pre-install,pre-upgrade')), web, settings({ level: tag }));
     await succeed(chart('1'));
@@ -380,6 +413,56 @@ describe('a chart', needs(program('helm')), () => {
     const { warnings } = await succeed(templates(job, twice));
     expect(warnings).toContainEqual(expect.stringContaining('shop/templates/all.yaml: duplicate key "app"'));
     expect(rig.runs).toEqual(['run']);
+  });
+
+  test('gets the last value of a repeated variable, in an upgrade and in a rollback', async () => {
+    const withValues = (...values: string[]) =>
+      templates(pausedDeployment({ env: values.map((value) => ({ name: 'A', value })) }));
+    const values = async () =>
+      (await rig.client.get(Deployment, key('web'))).spec.template.spec.containers[0]?.env?.map(
+        ({ value }) => value,
+      );
+    for (const next of [['1'], ['1', '2'], ['1', '3'], ['4']]) {
+      await succeed(withValues(...next));
+      expect(await values()).toEqual(next);
+    }
+    await rig.gantry('app rollback shop 2 --no-wait');
+    expect([(await rig.run()).release, await values()]).toEqual([5, ['1', '2']]);
+    expect((await rig.run()).drift).toBeUndefined();
+  });
+
+  test('can change the default strategy to Recreate, in an upgrade and in a rollback', async () => {
+    const strategy = async () => (await rig.client.get(Deployment, key('web'))).spec.strategy;
+    const recreate = templates(pausedDeployment({}, { strategy: { type: 'Recreate' } }));
+    await succeed(recreate);
+    await succeed(templates(pausedDeployment()));
+    await rig.gantry('app rollback shop --no-wait');
+    expect([(await rig.run()).release, await strategy()]).toEqual([3, { type: 'Recreate' }]);
+    expect((await rig.run()).drift).toBeUndefined();
+    await succeed(templates(pausedDeployment({ args: ['2'] })));
+    expect((await strategy()).type).toBe('RollingUpdate');
+    await succeed(recreate);
+    expect(await strategy()).toEqual({ type: 'Recreate' });
+  });
+
+  test('warns of the dependencies of a subchart that Helm leaves out', async () => {
+    const chart = (name: string, dependency: string) => ({
+      apiVersion: 'v2',
+      name,
+      version: '1.0.0',
+      dependencies: [{ name: dependency, version: '1.0.0', repository: `file://../${dependency}` }],
+    });
+    const { warnings } = await succeed({
+      ...templates(settings({ level: '1' })),
+      'chart/Chart.yaml': chart('shop', 'web'),
+      'web/Chart.yaml': chart('web', 'common'),
+    });
+    expect(warnings).toEqual([
+      expect.stringContaining('web/Chart.yaml depends on common, which Helm leaves out'),
+    ]);
+    expect((await deploy(templates('{{ fail "no level" }}'))).message).toMatch(
+      /^helm upgrade: execution error/,
+    );
   });
 
   test("honours Argo CD's hooks, and waits for hooks of Gantry's own kinds", async () => {
