@@ -11,6 +11,8 @@ import { messageOf } from '../../../lib/errors.ts';
 import { Redactor, withoutSourceLines } from './redactor.ts';
 
 const previewSuffix = '.preview.age';
+/** A shorter value, such as a port or a user's name, occurs in objects by chance. */
+const minSecretLength = 8;
 
 export function keyAdvice(isPreview: boolean): string {
   return `encrypt it to the key that 'gantry app key${isPreview ? ' --previews' : ''}' prints`;
@@ -30,6 +32,8 @@ export class DecryptedFiles {
   readonly #contents = new Map<string, Uint8Array>();
   /** The ciphertext of the files that were decrypted in place. */
   readonly #originals = new Map<string, Uint8Array>();
+  /** The file of each value that a reader of the repository cannot see. Manifests say themselves where theirs go. */
+  readonly #hiddenValues = new Map<string, string>();
   /** Unset until a file was decrypted. */
   #redactor: Redactor | undefined;
   #isBuilding = false;
@@ -121,12 +125,26 @@ export class DecryptedFiles {
       .join('\n');
   }
 
+  /** Returns the file whose encrypted value is in a text of the JSON value, alone or as a word, such as in a URL. */
+  fileOfValueIn(value: unknown): string | undefined {
+    if (this.#hiddenValues.size === 0 || !value) return undefined;
+    const fileOf = (part: unknown): string | undefined =>
+      typeof value === 'string' ? this.#hiddenValues.get(part as string) : this.fileOfValueIn(part);
+    const parts = typeof value === 'string' ? [value, ...value.split(/[\s"'=:;,@]+/)] : Object.values(value);
+    return parts.map(fileOf).find((file) => file !== undefined);
+  }
+
   #add(path: string, content: Uint8Array): void {
     this.#contents.set(path, content);
     this.#redactor ??= new Redactor(
       (file) => this.#contents.has(file) || existsSync(join(this.#directory, file)),
     );
-    this.#redactor.addFile(Buffer.from(content).toString());
+    const text = Buffer.from(content).toString();
+    this.#redactor.addFile(text);
+    if (/^\s*"?apiVersion"?:/m.test(text)) return;
+    const visible = new Redactor().addFile(Buffer.from(this.#originals.get(path) ?? []).toString()).values;
+    for (const value of new Redactor().addFile(text).values)
+      if (value.length >= minSecretLength && !visible.has(value)) this.#hiddenValues.set(value, path);
   }
 
   async #restore(): Promise<void> {

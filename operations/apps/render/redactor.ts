@@ -55,6 +55,10 @@ export class Redactor {
     this.#isFile = isFile;
   }
 
+  get values(): ReadonlySet<string> {
+    return this.#values;
+  }
+
   /** Adds the content of a file in any format. Only its field names stay visible. */
   addFile(text: string): this {
     for (const word of wordsOf(text)) if (!functionWords.has(bare(word))) this.#fileWords.add(bare(word));

@@ -2,7 +2,11 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, normalize, relative } from 'node:path';
 import { catalogNamespace } from '../../../api/kinds/applications/application-names.ts';
+import { isKind } from '../../../api/kinds/health/related.ts';
+import { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { addToGroup } from '../../../lib/group-by.ts';
+import { someNames } from '../../../lib/name-list.ts';
 import { isWithin } from '../../../lib/platform.ts';
 import { type Manifest, parseManifests } from '../../apply/manifest.ts';
 import { manifestFiles } from '../../apply/manifest-directory.ts';
@@ -24,11 +28,27 @@ export async function render(given: RenderRequest): Promise<Manifest[]> {
   await decryptSopsFiles(given, paths);
   const manifests = await renderPaths({ ...given, paths });
   await requireNoCiphertext(given, manifests);
+  warnOfReadableSecrets(given, manifests);
   if (manifests.length > 0) return manifests;
   throw new ApiError(
     'BadRequest',
     `${paths.join(', ')} yields no objects; to remove everything, delete the application`,
   );
+}
+
+function warnOfReadableSecrets(
+  { decrypted, onWarning }: RenderRequest,
+  manifests: readonly Manifest[],
+): void {
+  const holders = new Map<string, string[]>();
+  for (const { object } of manifests) {
+    const file = isKind(object, Secret) ? undefined : decrypted.fileOfValueIn(object);
+    if (file !== undefined) addToGroup(holders, file, `${object.kind} ${object.metadata.name}`);
+  }
+  for (const [file, objects] of holders)
+    onWarning(
+      `viewers can read a value of ${file} in ${someNames(objects, 3)}; if it is secret, pass it in a Secret`,
+    );
 }
 
 async function renderPaths(request: RenderRequest): Promise<Manifest[]> {

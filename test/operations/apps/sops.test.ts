@@ -53,6 +53,23 @@ const chart = {
 };
 
 describe('SOPS', needs(program('sops')), () => {
+  test('a release warns of an encrypted value that viewers can read in an object', async () => {
+    const compose = (url: string) =>
+      `services: {api: {image: shop:1, env_file: db.env, environment: {DB: "${url}"}}}`;
+    const files = {
+      'compose.yaml': compose(`postgres://shop:\${PASSWORD}@db/shop`),
+      '.env': await encrypt('a.env', 'PASSWORD=correct-horse\nHOST_unencrypted=db.example.com\n'),
+      'db.env': await encrypt('db.env', 'TOKEN=battery-staple\n'),
+    };
+    expect((await release(files, '')).warnings).toEqual([
+      'viewers can read a value of .env in Job api; if it is secret, pass it in a Secret',
+    ]);
+    expect(await release({ 'compose.yaml': compose(`\${HOST_unencrypted}`) })).toEqual({
+      outcome: 'Succeeded',
+      warnings: [],
+    });
+  });
+
   test('manifests are decrypted, also if they were concatenated or their plain fields were edited', async () => {
     const first = await encrypt('a.yaml', secret('first', 'one'), own, onlyData);
     const files = {
