@@ -1,6 +1,7 @@
 /** Connects a command to the operations on one application. */
+import { ApiError } from '../../api/meta/api-error.ts';
 import { printable } from '../../lib/terminal/output.ts';
-import type { AppAccess } from '../../operations/apps/app-access.ts';
+import { type AppAccess, readApplication } from '../../operations/apps/app-access.ts';
 import type { CommandContext } from '../command.ts';
 
 /** Progress goes to standard output, unless `stream` says otherwise. */
@@ -21,4 +22,17 @@ export async function appAccess(
     signal,
     onProgress,
   };
+}
+
+/** Also accepts `NAME@BRANCH`, which is how `gantry app list` shows a preview. */
+export async function appOrPreviewAccess(context: CommandContext, shown: string): Promise<AppAccess> {
+  const [name = '', branch] = shown.split(/@(.*)/s);
+  const access = await appAccess(context, name);
+  if (branch === undefined) return access;
+  const preview = (await readApplication(access)).status.previews?.find((each) => each.branch === branch);
+  if (preview) return { ...access, namespace: preview.namespace };
+  throw new ApiError(
+    'NotFound',
+    `application/${access.name} has no preview of the branch "${branch}"; see 'gantry app list'`,
+  );
 }

@@ -17,7 +17,7 @@ import type { CommandContext, CommandFunction } from '../command.ts';
 import { installForDeployer } from '../images/build-tools.ts';
 import { allLocalUrls, applicationUrls, localUrlsOf } from '../output/local-urls.ts';
 import { printServerWarning } from '../output/server-warning.ts';
-import { appAccess } from './app-context.ts';
+import { appAccess, appOrPreviewAccess } from './app-context.ts';
 
 interface WaitOptions {
   wait?: boolean;
@@ -92,7 +92,7 @@ export const syncApp: CommandFunction<WaitOptions & { set?: string[] }> = async 
   options,
 ) => {
   const wait = waitOf(options);
-  const access = await appAccess(context, name);
+  const access = await appOrPreviewAccess(context, name);
   const application = await readApplication(access);
   const template = templateOf(application);
   const values = parseAssignments(options.set);
@@ -139,11 +139,15 @@ export const rollBackApp: CommandFunction<WaitOptions> = async (context, [name =
       `expected the number of a release, got ${JSON.stringify(release)}; see 'gantry app history ${name}'`,
     );
   const wait = waitOf(options);
-  const access = await appAccess(context, name);
+  const access = await appOrPreviewAccess(context, name);
   const target = await rollBackApplication(access, {
     to: release === undefined ? undefined : Number(release),
     wait,
   });
+  // A rollback without a deployer has printed its warnings already.
+  const { spec, status } = await readApplication(access);
+  if (wait && spec.source)
+    for (const warning of currentRelease(status)?.warnings ?? []) printServerWarning(context.io, warning);
   access.onProgress(
     `application/${access.name} ${wait ? 'rolled' : 'is rolling'} back to ${releaseName(target)}`,
   );

@@ -20,7 +20,7 @@ import { readApplication } from '../../operations/apps/app-access.ts';
 import { healthReader } from '../../operations/objects/health-reader.ts';
 import type { CommandFunction } from '../command.ts';
 import { allLocalUrls, applicationUrls } from '../output/local-urls.ts';
-import { appAccess } from './app-context.ts';
+import { appOrPreviewAccess } from './app-context.ts';
 
 export const listApps: CommandFunction<{ allNamespaces?: boolean }> = async (
   context,
@@ -90,7 +90,7 @@ const firstLine = (message: string): string => message.replace(/(; [^;\n]*:)?\n[
 
 export const appHistory: CommandFunction = async (context, [name = '']) => {
   const { io, clock } = context;
-  const { status } = await readApplication(await appAccess(context, name));
+  const { status } = await readApplication(await appOrPreviewAccess(context, name));
   const { releases = [] } = status;
   if (releases.length === 0) {
     io.err(`application/${name} has no release yet; see 'gantry why application/${name}'\n`);

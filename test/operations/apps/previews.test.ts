@@ -106,6 +106,10 @@ test('a matching branch runs in a namespace of its own, under its own host name,
   });
   expect((await rig.gantry(`app key -n ${namespace}`)).out).toBe(previewKey);
   expect((await rig.gantry('app list')).out).toMatch(/^shop@feature\/Login +shop-feature-login-\w+ +1 /m);
+  expect(await rig.gantry('app history shop@feature/Login')).toEqual(
+    await rig.gantry(`app history shop -n ${namespace}`),
+  );
+  expect((await rig.gantry('app history shop@other')).err).toContain('has no preview of the branch "other"');
 
   const isDeleted = async () =>
     (await rig.client.get(Namespace, { name: namespace })).metadata.deletionTimestamp !== undefined;
