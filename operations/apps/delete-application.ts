@@ -1,8 +1,8 @@
 /** Deletes an application with its objects, except those that hold data. */
 
-import { templateOf } from '../../api/kinds/applications/application-state.ts';
+import { memberKey, templateOf } from '../../api/kinds/applications/application-state.ts';
 import { Application } from '../../api/kinds/resources.ts';
-import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isEditable, type Removal, removeObjects } from '../../controllers/applications/remove-objects.ts';
 import { waitForObject } from '../objects/object-wait.ts';
 import { type AppAccess, readApplication } from './app-access.ts';
@@ -26,10 +26,14 @@ export async function deleteApplication(
       'BadRequest',
       `--delete-volumes applies only to an application from a template; delete the claims of application/${name} with 'gantry delete pvc'`,
     );
+  const missing = application ? await missingRuns(access, application) : new Set<string>();
   const removals = application ? await deleteWithObjects(access, application, wait) : [];
   const data = isFromTemplate ? await listKeptData(access) : [];
   for (const removal of removals)
-    if (!data.some(({ shown }) => shown === shownMember(removal.member)))
+    if (
+      !missing.has(memberKey(removal.member)) &&
+      !data.some(({ shown }) => shown === shownMember(removal.member))
+    )
       onProgress(await outcomeText(access, removal));
   if (deleteVolumes) return deleteKeptData(access, data, wait);
   for (const { shown } of data) onProgress(`${shown} kept`);
@@ -37,6 +41,21 @@ export async function deleteApplication(
     onProgress(
       `A new application with the same name and template gets this data. To delete the data:\n  gantry app delete ${name} -n ${namespace} --delete-volumes`,
     );
+}
+
+/** Returns the keys of the hooks and jobs that the status lists, but that have never been created or are gone. */
+async function missingRuns(access: AppAccess, { status }: Application): Promise<Set<string>> {
+  const missing = new Set<string>();
+  for (const member of status.objects?.filter(({ run }) => run) ?? []) {
+    const resource = await removalContext(access).resourceOf(member);
+    const isMissing = await (resource &&
+      access.client.get(resource, member).then(
+        () => false,
+        (error: unknown) => hasReason(error, 'NotFound'),
+      ));
+    if (isMissing) missing.add(memberKey(member));
+  }
+  return missing;
 }
 
 /** Editors can list any object in the status, so one that was not deleted may never have been a member. */

@@ -203,6 +203,12 @@ application/shop deleted
     ]);
   });
 
+  test('does not report a job as deleted that did not exist', async () => {
+    await apply('', service('api', 'shop:1'), service('migrate', 'shop:1', { type: 'Batch' }));
+    await client.delete(Job, key('migrate'));
+    expect((await line.gantry('app delete shop')).out).toBe('job/api deleted\napplication/shop deleted\n');
+  });
+
   test('lets an editor delete nothing that the role may not, and nothing that is merely listed', async () => {
     await apply('', service('api', 'shop:1'), quota);
     await client.create(ConfigMap, { metadata: key('foreign') });
