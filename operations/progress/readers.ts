@@ -72,7 +72,7 @@ async function readJob(job: Job, context: ReadContext): Promise<Progress> {
   return progress.state === 'stuck' ? explainStuck(context, job, { progress, followed }) : progress;
 }
 
-async function readBatchJob(job: BatchJob, context: ReadContext): Promise<Progress> {
+async function readBatchJob(job: BatchJob & AnyObject, context: ReadContext): Promise<Progress> {
   const progress = batchJobProgress(job);
   if (progress.state !== 'stuck' || job.spec.suspend) return progress;
   const scope = { namespace: job.metadata.namespace, labelSelector: taskSelectorOf(job) };

@@ -68,7 +68,10 @@ function beginDeletion(application: Application, old: Application): void {
   if (old.metadata.deletionTimestamp !== undefined || !(spec.source || status.objects?.length)) return;
   metadata.finalizers = [...new Set([...finalizers, applicationFinalizer])];
   // The garbage collector soon removes the finalizer of --cascade=orphan, so record the choice in the status.
-  if (finalizers.includes('orphan')) application.status = { ...status, objects: [] };
+  if (!finalizers.includes('orphan')) return;
+  // Helm's records stay with the objects, so that Helm can go on managing them.
+  const releases = status.releases?.map(({ helmRevision: _revision, ...release }) => release);
+  application.status = { ...status, objects: [], ...(releases && { releases }) };
 }
 
 function applicationCauses(application: Application): Cause[] {

@@ -15,12 +15,14 @@ import {
 import { hasDeletePolicy, hookStagesOf } from '../../../api/kinds/applications/sync-annotations.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
+import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { deleteHelmRecords } from '../../../controllers/applications/release-secrets.ts';
 import { durationMs } from '../../../lib/duration.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { UsageError } from '../../../lib/usage-error.ts';
 import type { AppliedObject } from '../../apply/decide-rollback.ts';
 import type { DesiredObject } from '../../apply/manifest-objects.ts';
+import { healthReader } from '../../objects/health-reader.ts';
 import { type AppAccess, changeStatus, readApplication } from '../app-access.ts';
 import { followRelease } from '../follow-release.ts';
 import type { HelmAccess } from '../helm/helm-program.ts';
@@ -33,7 +35,7 @@ import { isRun, isTemporary } from '../plan/object-roles.ts';
 import { carryOutRollback, planRollback } from '../plan/rollback-plan.ts';
 import { followsFailure } from '../plan/stuck-pods.ts';
 import { syncRelease } from '../plan/sync-waves.ts';
-import { prune } from '../prune.ts';
+import { prune, removalContext, shownMember } from '../prune.ts';
 import { desiredOfRelease, readChart, setOutcome } from '../release-records.ts';
 
 /** Returns without recording anything if the signal aborts. Throws if the step should be repeated after a pause. */
@@ -102,6 +104,7 @@ async function runRelease(
   }
   // Helm may have adopted further objects.
   await pruneAfter(access, await readApplication(access), { wanted: objects });
+  if (release.restores !== undefined) await warnOfUnfinishedRuns(access);
   await markFinishedHooks(access, wanted, 'Succeeded');
   await setOutcome(access, release, { phase: 'Succeeded', objects });
 }
@@ -137,7 +140,28 @@ async function restoreCurrent(
   await followRelease(access, applied, { timeoutMs, objects, replacesStuckPods: true });
   // A failed migration stays until the next release, so that its logs can be read.
   await pruneAfter(access, application, { wanted: objects, isSpared: (object) => isRun({ object }) });
+  await warnOfUnfinishedRuns(access);
   await setOutcome(access, release, { phase: 'RolledBack' });
+}
+
+/** A rollback does not stop the migration of the release that it replaces, because that could leave its data half changed. */
+async function warnOfUnfinishedRuns(access: AppAccess): Promise<void> {
+  const { client, clock } = access;
+  const readHealth = healthReader(client, clock.now());
+  for (const member of (await readApplication(access)).status.objects ?? []) {
+    const resource = member.run ? await removalContext(access).resourceOf(member) : undefined;
+    const object = (resource &&
+      (await client.get(resource, member).catch(undefinedIf('NotFound', 'Forbidden')))) as
+      | AnyObject
+      | undefined;
+    if (!object || !isRun({ object }) || object.metadata.deletionTimestamp) continue;
+    const state = (await readHealth(object))?.state;
+    if (state !== undefined && !['Complete', 'Failed', 'Suspended'].includes(state))
+      await addWarning(
+        access,
+        `${shownMember(member)} still runs, beside the restored release; delete it if it must not finish`,
+      );
+  }
 }
 
 async function rollBack(access: HelmAccess, run: ChartRun, plan: RollbackPlan): Promise<AppliedObject[]> {

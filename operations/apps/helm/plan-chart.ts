@@ -145,23 +145,36 @@ export async function prepareRecords(access: AppAccess): Promise<(object: AnyObj
     !attempts.some((attempt) => recordOfHook(attempt, object)?.last_run?.phase === 'Succeeded');
 }
 
-/** Returns the fields that differ, by the object's name. Ignores hooks, and the metadata that the deployer adds. */
+/**
+ * Returns the fields that differ, by the object's name. Ignores hooks, and the metadata that the deployer adds. With
+ * `revisions`, a field or a name that differs only by those two numbers counts as the same.
+ */
 export function changedFields(
   access: AppAccess,
-  left: readonly AnyObject[],
-  right: readonly AnyObject[],
+  [left, right]: readonly (readonly AnyObject[])[],
+  revisions?: { left: number; right: number },
 ): Map<string, string[]> {
-  const byKey = (objects: readonly AnyObject[]) =>
+  const byKey = (objects: readonly AnyObject[] = []) =>
     new Map(
       objects
         .filter((object) => !isChartHook(object))
         .map((object) => [keyIn(access, object), withEncodedData(object)]),
     );
-  const [lefts, rights] = [byKey(left), byKey(right)];
+  const asLeft = (text: string): string =>
+    revisions
+      ? text.replace(new RegExp(`(?<!\\d)${revisions.right}(?!\\d)`, 'g'), `${revisions.left}`)
+      : text;
+  const [lefts, given] = [byKey(left), byKey(right)];
+  const rights = new Map(
+    [...given].map(([key, object]) => [lefts.has(key) || given.has(asLeft(key)) ? key : asLeft(key), object]),
+  );
+  const textOf = (value: unknown): string => asLeft(JSON.stringify([value]));
   const changed = new Map<string, string[]>();
   for (const [key, object] of new Map([...lefts, ...rights])) {
     const [one, other] = [lefts, rights].map((side) => ({ ...side.get(key), metadata: null }));
-    const fields = differences(one, other).map(({ path }) => path);
+    const fields = differences(one, other).flatMap(({ path, before, after }) =>
+      textOf(before) === textOf(after) ? [] : path,
+    );
     if (fields.length > 0) changed.set(shownMember(memberOf(object)), fields);
   }
   return changed;

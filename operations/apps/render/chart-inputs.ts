@@ -17,6 +17,7 @@ export interface ChartInputs {
   hash: string;
   /** Whether a template calls `lookup`, so that the cluster's objects are inputs too. */
   readsCluster: boolean;
+  readsRevision: boolean;
 }
 
 const readByHelm =
@@ -55,6 +56,7 @@ export function chartInputs(source: ChartSource): ChartInputs | undefined {
     );
   for (const content of valuesFiles) add('', content);
   let readsCluster = false;
+  let readsRevision = false;
   // A Set visits the entries that are added during the loop.
   const folders = new Set([resolve(directory, chart)]);
   for (const folder of folders) {
@@ -63,6 +65,7 @@ export function chartInputs(source: ChartSource): ChartInputs | undefined {
     const texts = [...valuesFiles, ...own.map((file) => contentOf(join(folder, file)))];
     const mentions = (word: string): boolean => texts.some((text) => text.includes(word));
     readsCluster ||= mentions('lookup ');
+    readsRevision ||= mentions('.Release.Revision');
     // A template can read any file of its chart. Only a chart at the root of a repository has many unrelated ones.
     const mayBeRead = (file: string): boolean => !/^(\.git|README)/i.test(file) || mentions(`"${file}"`);
     const read = mentions('.Files') ? files.filter(mayBeRead) : own;
@@ -70,7 +73,7 @@ export function chartInputs(source: ChartSource): ChartInputs | undefined {
     for (const { repository } of dependenciesOf(folder))
       if (String(repository).startsWith('file://')) folders.add(resolve(folder, String(repository).slice(7)));
   }
-  return { hash: hash.digest('hex').slice(0, 40), readsCluster };
+  return { hash: hash.digest('hex').slice(0, 40), readsCluster, readsRevision };
 }
 
 /** A missing file is reported by the renderer. */

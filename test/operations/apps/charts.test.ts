@@ -13,7 +13,11 @@ import {
   PersistentVolumeClaim,
   Secret,
 } from '../../../api/kinds/resources.ts';
+import type { AnyObject } from '../../../api/meta/object-meta.ts';
+import { ControllerRuntime } from '../../../client/runtime.ts';
 import { onClock } from '../../../cluster/testing/test-cluster.ts';
+import { applicationController } from '../../../controllers/applications/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { attemptOf } from '../../../operations/apps/deployer/decide.ts';
 import { writeFlags } from '../../../operations/apps/helm/upgrade-chart.ts';
 import { eventually } from '../../kit/eventually.ts';
@@ -189,14 +193,15 @@ describe('a chart', needs(program('helm')), () => {
   test('reads the cluster again at a sync, and is released only if that changes it', async () => {
     const source = await rig.client.create(ConfigMap, { metadata: key('source'), data: { level: '1' } });
     const found = '{{ (lookup `v1` `ConfigMap` .Release.Namespace `source`).data.level }}';
-    await succeed(templates(settings({ level: found, random: '{{ randAlpha 9 }}' })));
+    const data = { level: found, random: '{{ randAlpha 9 }}', revision: 'r{{ .Release.Revision }}' };
+    await succeed(templates(settings(data), batchJob('migrate-{{ .Release.Revision }}', '1')));
     const sync = async () => {
       await rig.gantry('app sync shop --no-wait');
       return [(await rig.run()).release, await level()];
     };
     expect(await sync()).toEqual([1, '1']);
-    await rig.client.update(ConfigMap, { ...source, data: { level: '2' } });
-    expect(await sync()).toEqual([2, '2']);
+    await rig.client.update(ConfigMap, { ...source, data: { level: 'high' } });
+    expect(await sync()).toEqual([2, 'high']);
   });
 
   // Public cases 67 and 70
@@ -269,7 +274,7 @@ describe('a chart', needs(program('helm')), () => {
   test('lets Helm wait for its workloads only if a hook of the same operation follows them', async () => {
     const application = { spec: { waitBeforePostHooks: true } } as Application;
     const waits = async (events: string) => {
-      const objects = [batchJob('hook', '1', hook(events))];
+      const objects = [batchJob('hook', '1', hook(events))] as AnyObject[];
       const { flags } = await writeFlags(rig as never, { application, operation: 'upgrade', objects });
       return flags.includes('--wait');
     };
@@ -463,6 +468,37 @@ describe('a chart', needs(program('helm')), () => {
     expect((await deploy(templates('{{ fail "no level" }}'))).message).toMatch(
       /^helm upgrade: execution error/,
     );
+  });
+
+  test('goes back to plain Helm if the application is deleted with --cascade=orphan', async () => {
+    await succeed(templates(settings({ level: '{{ .Values.level }}' })));
+    await rig.gantry('delete application shop --cascade=orphan --wait=false');
+    const { client, clock } = rig;
+    const { random } = rig.cluster;
+    const runtime = new ControllerRuntime({ client, clock, random, logger: silentLogger, component: 'test' });
+    const started = runtime.add(applicationController).start();
+    await rig.cluster.until(async () => (await rig.read()).metadata.finalizers?.join() === 'orphan');
+    await started;
+    await runtime.stop({ graceMs: 0 });
+    await rig.helm('upgrade', 'shop', 'chart', '--set=level=2');
+    expect([await history(), await level()]).toEqual([['superseded', 'deployed'], '2']);
+  });
+
+  test('warns if a rollback leaves the hook of an abandoned release running', async () => {
+    await succeed(templates(settings({ level: '1' })));
+    await rig.git.push(templates(settings({ level: '2' }), batchJob('migrate', 'slow', hook('pre-upgrade'))));
+    await rig.deployer.checkSource(rig.signal);
+    await rig.step();
+    const interrupted = new AbortController();
+    const running = rig.deployer.advance(interrupted.signal);
+    await eventually('the hook runs', () => rig.runs.includes('migrate'));
+    interrupted.abort();
+    await running.catch(() => {});
+    await rig.gantry('app rollback shop 1 --no-wait');
+    expect((await rig.run()).releases?.at(-1)).toMatchObject({
+      phase: 'Succeeded',
+      warnings: [expect.stringContaining('migrate still runs')],
+    });
   });
 
   test("honours Argo CD's hooks, and waits for hooks of Gantry's own kinds", async () => {
