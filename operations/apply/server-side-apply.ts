@@ -6,12 +6,12 @@
 import type { Resource } from '../../api/kinds/resources.ts';
 import type { AnyObject, KubeObject, ManagedFieldsEntry } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
-import { isJsonObject } from '../../lib/json.ts';
+import { isJsonObject, sameJson } from '../../lib/json.ts';
 import { sumBy } from '../../lib/sum.ts';
 import type { Json } from './canonical-json.ts';
 import type { DesiredObject } from './manifest-objects.ts';
 import { workflowSpecOf } from './template-names.ts';
-import { lastAppliedAnnotation, merged } from './three-way-merge.ts';
+import { lastAppliedAnnotation, lastAppliedOf, merged } from './three-way-merge.ts';
 
 /**
  * The field manager names that `gantry apply` uses. kubectl uses the same names, so the API server treats
@@ -86,7 +86,17 @@ export async function takeOver(
   const isNew = ({ manager, operation }: ManagedFieldsEntry): boolean =>
     manager === fieldManager && operation === 'Apply';
   const ours = [...managedFields.filter(isNew), ...old];
-  const fieldsV1 = ours.reduce<Json>((all, entry) => merged(all, entry.fieldsV1 ?? {}), {});
+  const manifest = lastAppliedOf(live);
+  // A Secret holds the keys of `stringData` in `data`.
+  const stored = manifest && {
+    ...manifest,
+    data: { ...(manifest['stringData'] as Json), ...(manifest['data'] as Json) },
+  };
+  const fieldsV1 = ours.reduce<Json>(
+    (all, { operation, fieldsV1: fields = {} }) =>
+      merged(all, stored && operation === 'Update' ? fieldsIn(stored, fields) : fields),
+    {},
+  );
   const entry = { ...ours[0], manager: fieldManager, operation: 'Apply', fieldsV1 };
   const annotation = `/metadata/annotations/${lastAppliedAnnotation.replace('/', '~1')}`;
   const body = [
@@ -99,4 +109,29 @@ export async function takeOver(
     ...(annotations?.[lastAppliedAnnotation] === undefined ? [] : [{ op: 'remove', path: annotation }]),
   ];
   await client.patch(resource, live.metadata, { type: 'json', body });
+}
+
+/**
+ * Returns those of the managed fields that a manifest sets. The writer of an object also owns what the API server has
+ * added, such as a claim's storage class, and its next server-side apply would try to remove that.
+ */
+function fieldsIn(manifest: unknown, fields: Json): Json {
+  const items = Array.isArray(manifest) ? manifest : [];
+  const memberAt = (key: string): unknown => {
+    if (key === '.') return manifest;
+    if (key.startsWith('f:')) return isJsonObject(manifest) ? manifest[key.slice(2)] : undefined;
+    const identity: unknown = JSON.parse(key.slice(2));
+    if (key.startsWith('i:')) return items[identity as number];
+    if (key.startsWith('v:')) return items.find((item) => sameJson(item, identity));
+    // A manifest can leave out a key that has a default, such as a port's protocol.
+    return items.find((item) =>
+      Object.entries(identity as Json).every(([name, value]) => sameJson(item?.[name] ?? value, value)),
+    );
+  };
+  return Object.fromEntries(
+    Object.entries(fields).flatMap(([key, below]) => {
+      const member = memberAt(key);
+      return member === undefined ? [] : [[key, fieldsIn(member, below as Json)]];
+    }),
+  );
 }

@@ -12,6 +12,7 @@ import {
   Job,
   PersistentVolumeClaim,
   Secret,
+  StorageClass,
 } from '../../../api/kinds/resources.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
@@ -355,6 +356,26 @@ describe('a chart', needs(program('helm')), () => {
     await rig.gantry('app rollback shop 1 --no-wait');
     expect(await rig.run()).toMatchObject({ release: 4 });
     expect([await dataOf('db'), rig.runs]).toEqual([{ random: btoa('first') }, []]);
+  });
+
+  test('that takes over from manifests leaves alone what the API server has added to them', async () => {
+    const annotations = { 'storageclass.kubernetes.io/is-default-class': 'true' };
+    await rig.client.create(StorageClass, {
+      metadata: { name: 'fast', annotations },
+      provisioner: 'example.com/disk',
+    });
+    const objects = (keys: object) => [claim('data'), batchJob('init', '1'), secret('db', keys)];
+    await rig.gantry('apply -f - --project-name shop', {
+      stdin: JSON.stringify(objects({ old: '1', kept: '1' })),
+    });
+    const before = await rig.client.get(PersistentVolumeClaim, key('data'));
+    expect(before.spec.storageClassName).toBeDefined();
+    await rig.create('--path chart');
+    await succeed(templates(...objects({ kept: '2' })));
+    const { spec, metadata } = await rig.client.get(PersistentVolumeClaim, key('data'));
+    expect([spec, metadata.finalizers]).toEqual([before.spec, before.metadata.finalizers]);
+    expect(metadata.managedFields).toMatchObject([{ manager: 'helm', operation: 'Apply' }]);
+    expect([await dataOf('db'), rig.runs]).toEqual([{ kept: btoa('2') }, ['init']]);
   });
 
   test('continues after Helm was killed, and repeats no hook', async () => {
