@@ -1,9 +1,9 @@
 /** Renders a Kustomization with `kustomize build`, after decrypting the SOPS files that it reads. */
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { parse } from 'yaml';
-import { tryOrUndefined } from '../../../lib/errors.ts';
+import { tryOrUndefined, undefinedIfCode } from '../../../lib/errors.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 import { isWithin } from '../../../lib/platform.ts';
 import { withTemporaryDirectory } from '../../../lib/temporary-directory.ts';
@@ -71,8 +71,17 @@ async function decryptInputs(request: RenderRequest, folder: string, visited: Se
     parse(readFileSync(join(directory, file), 'utf8'), { merge: true, uniqueKeys: false, logLevel: 'error' }),
   );
   const paths = inputsOf(kustomization).map((path) => join(folder, path));
+  for (const path of paths) await provideValuesFile(directory, path);
   await decryptSopsFiles(request, paths);
   for (const path of paths) await decryptInputs(request, path, visited);
+}
+
+/** Kustomize fails for a chart without a values.yaml, which Helm does not need. */
+async function provideValuesFile(directory: string, path: string): Promise<void> {
+  const chart = join(directory, dirname(path));
+  if (basename(path) !== 'values.yaml' || !existsSync(join(chart, 'Chart.yaml'))) return;
+  if (isWithin(realpathSync(directory), realpathSync(chart)))
+    await writeFile(join(chart, 'values.yaml'), '{}\n', { flag: 'wx' }).catch(undefinedIfCode('EEXIST'));
 }
 
 /** Leaves out the `files` of a ConfigMap, which viewers can read. Its container can decrypt them. */

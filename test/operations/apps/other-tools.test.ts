@@ -39,6 +39,15 @@ describe("Kustomize's helmCharts", needs(program('kustomize'), program('helm')),
     expect((await rig.read()).status.objects?.map(({ kind }) => kind)).toEqual(['ConfigMap']);
   });
 
+  test('need no values.yaml', async () => {
+    const files = {
+      'charts/shop/Chart.yaml': { apiVersion: 'v2', name: 'shop', version: '1.0.0' },
+      'charts/shop/templates/settings.yaml': settings({ level: 'info' }),
+      'kustomization.yaml': { helmCharts: [{ name: 'shop', releaseName: 'shop' }] },
+    };
+    expect([(await release(files)).outcome, await data()]).toEqual(['Succeeded', { level: 'info' }]);
+  });
+
   test('cannot pass options to Helm, or use a folder outside the repository', async () => {
     const option = { helmCharts: [{ name: 'shop', releaseName: '--post-renderer=./run' }] };
     expect((await release({ ...chart, 'kustomization.yaml': option })).outcome).toMatch(
