@@ -7,12 +7,13 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
 import { requestAnnotation } from '../../api/kinds/applications/application-names.ts';
 import { currentRelease } from '../../api/kinds/applications/application-state.ts';
 import { minAgeMs } from '../../api/kinds/images/image-retention.ts';
-import { Application, Secret, StoredImage } from '../../api/kinds/resources.ts';
+import { Application, PersistentVolume, Secret, StoredImage } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { systemClock as clock, sleep } from '../../lib/clock.ts';
 import type { GitServer, WorkingCopy } from '../../test/kit/git-server.ts';
@@ -71,12 +72,12 @@ export async function run(args: string[]): Promise<Table> {
         "deployers' files, MiB",
         'registry, MiB',
         'logs, MiB',
+        'store, MiB',
+        'build cache, MiB',
         'whole cluster, MiB',
       ],
       rows,
-      notes: [
-        'The cluster includes the store, the history and the logs, which have retention limits of their own.',
-      ],
+      notes: ['The logs, the store, the build cache and the images on the nodes have limits of their own.'],
     };
   });
 }
@@ -129,6 +130,9 @@ async function applyRetention({ client, home }: LocalCluster): Promise<void> {
 async function usage({ client, home }: LocalCluster): Promise<number[]> {
   // Files come and go while du runs, which it reports as an error.
   const { stdout } = await execa('du', ['-k', home.directory], { reject: false });
+  const cacheVolume = (await client.list(PersistentVolume)).items.find(
+    ({ spec }) => spec.claimRef?.name === 'gantry-build-cache',
+  );
   const sizes = stdout.split('\n').map((line) => line.split('\t') as [string, string]);
   const mebibytes = (matches: (path: string) => boolean): number =>
     sizes.reduce((sum, [size, path]) => sum + (matches(path) ? Number(size) / 1024 : 0), 0);
@@ -139,6 +143,8 @@ async function usage({ client, home }: LocalCluster): Promise<number[]> {
     mebibytes((path) => /\/volumes\/(.*\/)?(work|tmp)$/.test(path)),
     mebibytes((path) => path.endsWith('/docker/registry/v2')),
     mebibytes((path) => path.endsWith('/logs')),
+    mebibytes((path) => path === join(home.directory, 'store')),
+    mebibytes((path) => path === cacheVolume?.spec.local?.path),
     mebibytes((path) => path === home.directory),
   ];
 }

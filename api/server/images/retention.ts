@@ -2,13 +2,14 @@
  * Deletes the stored images that have expired (api/kinds/images/image-retention.ts), and frees their space. Every API
  * server runs this loop, and each step is safe to repeat.
  *
- * Invariant: a version stays while an object of its namespace, a workload's history or a release mentions it. If one
- * of these cannot be read, the namespace keeps all its versions.
+ * Invariant: a version stays while an object of its namespace, a release or the history of a workload outside
+ * applications mentions it. If one of these cannot be read, the namespace keeps all its versions.
  */
 import { decompress } from '../../../lib/bounded-decompression.ts';
 import { InputLimitError } from '../../../lib/bounded-reader.ts';
 import { TimeSlice } from '../../../lib/in-turns.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { applicationKeyOf } from '../../kinds/applications/application-state.ts';
 import {
   commitImagesAnnotation,
   keptVersions,
@@ -157,13 +158,18 @@ async function* textsOf(backend: Backend, namespace: string): AsyncGenerator<str
       for (const { bytes } of [...cache.stored(kind).list({ namespace })]) yield bytes.toString();
 }
 
-/** Yields the earlier versions of workloads, also of deleted ones, which `gantry undo` can restore. */
+/**
+ * Yields the earlier versions of workloads, also of deleted ones, which `gantry undo` can restore. Leaves out those of
+ * applications, which return to a release instead, and whose history would keep every build for 30 days.
+ */
 async function* histories(backend: Backend, namespace: string): AsyncGenerator<string> {
   for (const resource of workloadKinds) {
     const { kind } = servedKind(backend, resource);
     if (!hasHistory(kind)) continue;
-    for await (const item of scanPrefix(backend.store, versionsPrefix(kind, namespace)))
-      yield JSON.stringify(readVersion(item).before ?? {});
+    for await (const item of scanPrefix(backend.store, versionsPrefix(kind, namespace))) {
+      const { before } = readVersion(item);
+      yield before && applicationKeyOf(before) === undefined ? JSON.stringify(before) : '';
+    }
   }
 }
 

@@ -1,6 +1,7 @@
 /** The retention rule, on the virtual clock. namespace-space.test.ts covers the space that it frees. */
 import { brotliCompressSync, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { applicationAnnotation } from '../../../../api/kinds/applications/application-names.ts';
 import { commitImagesAnnotation } from '../../../../api/kinds/images/image-retention.ts';
 import type { ImageVersion } from '../../../../api/kinds/images/stored-image.ts';
 import { Application, Job, Namespace, Secret, StoredImage } from '../../../../api/kinds/resources.ts';
@@ -88,6 +89,10 @@ beforeAll(async () => {
     ...web,
     spec: { ...web.spec, ...job('built', 'web', `shop@${digestOf(13)}`).spec } as Job['spec'],
   });
+  const { metadata, spec } = job('built', 'member', `shop@${digestOf(14)}`);
+  const annotations = { [applicationAnnotation]: 'built/shop' };
+  await client.create(Job, { metadata: { ...metadata, annotations }, spec });
+  await client.delete(Job, metadata);
   await client.create(Job, job('built', 'platform', `shop@${digestOf(19)}`));
 
   await store('pushed', { count: 60 }, (index) => ({ tags: index < 55 ? [commitOf(index)] : [] }));
@@ -123,7 +128,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => cluster.stop());
 
-it("an application's old builds expire, unless they are tagged, new, or named by a release, a job or its history", async () => {
+it("an application's old builds expire, unless they are tagged, new, or named by a release, a job or the history of one outside applications", async () => {
   expect(await remaining('built')).toEqual([...upTo(10), 11, 12, 13, 15, 16, 18, 19]);
 });
 
