@@ -3,6 +3,7 @@ import {
   deployerCommand,
   deployerLabel,
   deployerName,
+  sleepAnnotation,
   webhookPort,
 } from '../../api/kinds/applications/application-names.ts';
 import type { Application, Job } from '../../api/kinds/resources.ts';
@@ -26,6 +27,7 @@ export function deployerJob(application: Application): Draft<Job> & Pick<Job, 'a
       namespace,
       name: deployerName(name),
       labels: { [deployerLabel]: uid },
+      annotations: { [sleepAnnotation]: 'true' },
       ownerReferences: [ownerReference(application)],
     },
     spec: {

@@ -27,6 +27,12 @@ export const applicationFinalizer = 'gantry.dev/application-objects';
 /** Label on Job, set by the application controller. The UID of the application whose deployer the job runs. */
 export const deployerLabel = 'gantry.dev/deployer-of';
 
+/**
+ * Annotation on the Job of a deployer, set by the application controller or by users. With `true`, the deployer sleeps
+ * while it is idle. Deployers that Gantry 0.2 has created lack it, and so keep running.
+ */
+export const sleepAnnotation = 'gantry.dev/sleep-when-idle';
+
 /** Label on Namespace, set by administrators. How many previews the namespace's applications may have in all. */
 export const maxPreviewsLabel = 'gantry.dev/max-previews';
 

@@ -1,4 +1,5 @@
 /** Decides whether a deployer may sleep, and when it must wake. Pure functions. */
+import { sleepAnnotation } from '../../../api/kinds/applications/application-names.ts';
 import { pendingRequest } from '../../../api/kinds/applications/application-state.ts';
 import { applicationDigest } from '../../../api/kinds/applications/idle-digests.ts';
 import { sleepStateOf } from '../../../api/kinds/jobs/deployer-scale.ts';
@@ -26,8 +27,9 @@ export function isIdle(application: Application): boolean {
   );
 }
 
-/** Returns whether a user has stopped the job or sets its size. */
+/** Returns whether a user has stopped the job, sets its size, or has not let it sleep. */
 export function isSizedByUser(job: Job): boolean {
+  if (job.metadata.annotations?.[sleepAnnotation] !== 'true') return true;
   const { replicas = 1, suspend, scale } = job.spec;
   return replicas !== 1 || suspend === true || (scale !== undefined && sleepStateOf(job) === undefined);
 }

@@ -261,6 +261,20 @@ test('gantry scale stops and starts a deployer that has slept', async () => {
   expect(await tasks()).toBe(1);
 });
 
+test('a deployer from before the upgrade sleeps only while its job has the annotation', async () => {
+  await rig.create();
+  await pass(100);
+  await rig.gantry('annotate job shop-deployer gantry.dev/sleep-when-idle-');
+  await rest();
+  expect([await tasks(), (await job()).spec.scale]).toEqual([1, undefined]);
+  await rig.gantry('annotate job shop-deployer gantry.dev/sleep-when-idle=true');
+  await pass(75_000);
+  expect(await tasks()).toBe(0);
+  await rig.gantry('annotate job shop-deployer gantry.dev/sleep-when-idle-');
+  await rest();
+  expect(await tasks()).toBe(1);
+});
+
 test("a user's own scale keeps the deployer running", async () => {
   await fallAsleep();
   await edit({ spec: { scale: { min: 1 } } });
