@@ -2,7 +2,7 @@
  * Measures the memory and CPU time of all processes of a local cluster with idle applications, against the same cluster
  * before it had any. Each application has a repository of its own with one ConfigMap, so no workload is counted.
  *
- *   npm run bench -- idle-apps [--applications 100] [--settle 120] [--seconds 60]
+ *   npm run bench -- idle-apps [--applications 100] [--settle 360] [--seconds 60]
  */
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
@@ -10,17 +10,19 @@ import { Application, Task } from '../../api/kinds/resources.ts';
 import { systemClock as clock, sleep } from '../../lib/clock.ts';
 import { tryOrUndefined } from '../../lib/errors.ts';
 import { clusterProcesses, untilAsleep, withGitServer } from '../kit/application-cluster.ts';
-import { gantry, type LocalCluster } from '../kit/local-cluster.ts';
+import { gantry, type LocalCluster, partsOf } from '../kit/local-cluster.ts';
 import { childCpuSeconds, cpuSeconds, proportionalBytes } from '../kit/process-usage.ts';
 import type { Table } from '../kit/table.ts';
 
 /** A deployer requests memory until it sleeps, so they cannot all start at once. */
 const maxAwake = 15;
+const groups = ['apiserver', 'controllers', 'scheduler', 'node'];
 
 export async function run(args: string[]): Promise<Table> {
   const options = {
     applications: { type: 'string', default: '100' },
-    settle: { type: 'string', default: '120' },
+    // A component collects the garbage of the first releases once it has been idle for five minutes.
+    settle: { type: 'string', default: '360' },
     seconds: { type: 'string', default: '60' },
   } as const;
   const { values } = parseArgs({ args, options });
@@ -39,7 +41,14 @@ export async function run(args: string[]): Promise<Table> {
     const { items } = await cluster.client.list(Application);
     return {
       title: `A cluster of 3 nodes with idle applications, over ${times.seconds} s`,
-      columns: ['applications', 'processes', 'tasks', 'PSS, MiB', '% of a core'],
+      columns: [
+        'applications',
+        'processes',
+        'tasks',
+        '% of a core',
+        'PSS, MiB',
+        ...groups.map((name) => `of ${name}`),
+      ],
       rows: [
         ['none', ...before],
         [names.length, ...after],
@@ -65,5 +74,11 @@ async function usage(
   const start = usedSeconds();
   await sleep(clock, seconds * 1000);
   const share = ((usedSeconds() - start) * 100) / seconds;
-  return [pids.length, (await client.list(Task)).items.length, total(proportionalBytes) / 2 ** 20, share];
+  const mebibytes = (group: string): number =>
+    Object.entries(partsOf(home).parts).reduce(
+      (sum, [name, { pid }]) => sum + (name.startsWith(group) ? proportionalBytes(pid) / 2 ** 20 : 0),
+      0,
+    );
+  const tasks = (await client.list(Task)).items.length;
+  return [pids.length, tasks, share, total(proportionalBytes) / 2 ** 20, ...groups.map(mebibytes)];
 }
