@@ -12,6 +12,7 @@ import { apiVersionOf, names } from '../names.ts';
 import { webhookSecretName } from './application-names.ts';
 import type { Application, Member } from './application-shapes.ts';
 import { belongsTo, conditionTypes } from './application-state.ts';
+import type { RemoteHeads } from './git-refs.ts';
 import { previewNamespace } from './preview-names.ts';
 
 /** With a shorter interval, the deployer keeps running and checks the repository itself. */
@@ -32,12 +33,6 @@ function digestOfApplication({ metadata, status }: Application): string {
     type === conditionTypes.released ? [] : `${type}=${status}`,
   );
   return digestOf([metadata.uid, metadata.generation, metadata.annotations ?? {}, recorded, states]);
-}
-
-export interface RemoteHeads {
-  followed: { ref: string; commit: string };
-  /** The commit of every other branch, by its name. */
-  branches: ReadonlyMap<string, string>;
 }
 
 /** With previews, every branch counts, because matching a tenant's patterns would take the controllers' time. */

@@ -1,15 +1,13 @@
 /** Reads the list of refs with which a Git server opens a fetch, in version 0 of Git's protocol (gitprotocol-pack). */
-import type { RemoteHeads } from '../../../api/kinds/applications/idle-digests.ts';
+import {
+  type Advertisement,
+  otherBranches,
+  type RemoteHeads,
+  refsNamed,
+} from '../../../api/kinds/applications/git-refs.ts';
 
 /** About 30,000 refs. */
 export const maxAdvertisementBytes = 2 * 1024 ** 2;
-
-export interface Advertisement {
-  /** The commit of each branch and tag, by its full name. */
-  commits: Map<string, string>;
-  /** The full name of the default branch. */
-  head: string;
-}
 
 export const packetOf = (text: string): string =>
   `${(Buffer.byteLength(text) + 4).toString(16).padStart(4, '0')}${text}`;
@@ -55,15 +53,8 @@ function addRef(found: Advertisement, line: string): void {
 }
 
 /** Returns undefined unless exactly one branch or tag has the name. Without a name, follows the default branch. */
-export function headsOf({ commits, head }: Advertisement, name: string | undefined): RemoteHeads | undefined {
-  const full = name ?? head;
-  const candidates =
-    name === undefined || name.startsWith('refs/') ? [full] : [`refs/heads/${name}`, `refs/tags/${name}`];
-  const [ref, other] = candidates.filter((each) => commits.has(each));
+export function headsOf(listed: Advertisement, name: string | undefined): RemoteHeads | undefined {
+  const [ref, other] = refsNamed(listed, name);
   if (ref === undefined || other !== undefined) return undefined;
-  const branches = new Map<string, string>();
-  for (const [each, commit] of commits)
-    if (each !== ref && each.startsWith('refs/heads/'))
-      branches.set(each.slice('refs/heads/'.length), commit);
-  return { followed: { ref, commit: commits.get(ref)! }, branches };
+  return { followed: { ref, commit: listed.commits.get(ref)! }, branches: otherBranches(listed, ref) };
 }

@@ -12,12 +12,13 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
+import type { Advertisement } from '../../../api/kinds/applications/git-refs.ts';
 import { LinkedAbort } from '../../../lib/linked-abort.ts';
 import { connectOptions } from '../../../lib/outbound/connect-options.ts';
 import { endpointOf } from '../../../lib/outbound/route.ts';
 import { startInGroup } from '../../../lib/process-group.ts';
 import { guardedEndpoint, type Outgoing, sendGuarded } from '../../toolkit/outgoing/outgoing.ts';
-import { type Advertisement, packetOf, readAdvertisement } from './advertisement.ts';
+import { packetOf, readAdvertisement } from './advertisement.ts';
 
 export interface RefsRequest {
   url: string;

@@ -4,19 +4,13 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { GitSource } from '../../../api/kinds/applications/application-shapes.ts';
+import { otherBranches, type RemoteHeads, refsNamed } from '../../../api/kinds/applications/git-refs.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { didYouMean, suggestionText } from '../../../api/meta/field-path.ts';
 import { shellQuoted } from '../../../lib/shell-quote.ts';
 import type { AppAccess } from '../app-access.ts';
 import { runTool, type ToolContext } from '../render/run-tool.ts';
-
-export interface RemoteRefs {
-  /** The full name and the commit of the branch or tag that the application follows. */
-  followed: { ref: string; commit: string };
-  /** The commit of every other branch, by its name. */
-  branches: Map<string, string>;
-}
 
 export interface Commit {
   commit: string;
@@ -28,11 +22,6 @@ const listTimeoutMs = 60_000;
 const localRef = 'refs/gantry/head';
 /** A clone keeps the objects of each commit that it has fetched, so it is replaced after this many. */
 const checkoutsPerClone = 10;
-
-/** A full name means only that ref, because a branch can be named `refs/tags/v1`. */
-function fullNamesOf(ref: string): string[] {
-  return ref.startsWith('refs/') ? [ref] : [`refs/heads/${ref}`, `refs/tags/${ref}`];
-}
 
 export class GitRepository {
   /** The root of the checkout. It has no `.git`, so that a build context depends only on the commit's files. */
@@ -55,7 +44,7 @@ export class GitRepository {
   }
 
   /** Throws ApiError if the server does not answer, or does not have exactly one such branch or tag. */
-  async listRefs(access: AppAccess, source: GitSource): Promise<RemoteRefs> {
+  async listRefs(access: AppAccess, source: GitSource): Promise<RemoteHeads> {
     const tool = { ...(await this.#remoteTool(access, source)), directory: this.#home };
     // Without these flags, the server also lists its pull requests. With them, it omits the default branch.
     const kinds = source.ref === undefined ? ['--symref'] : ['--heads', '--tags'];
@@ -64,18 +53,13 @@ export class GitRepository {
     const lines = stdout.matchAll(/(?<=^|\n)([0-9a-f]{40,64})\t(\S+?)(?:\^\{\})?(?=\n|$)/g);
     const commits = new Map([...lines].map(([, commit = '', ref = '']) => [ref, commit]));
     const head = /^ref: (\S+)\tHEAD$/m.exec(stdout)?.[1] ?? 'HEAD';
-    const candidates = source.ref === undefined ? [head] : fullNamesOf(source.ref);
-    const [ref, other] = candidates.filter((each) => commits.has(each));
+    const [ref, other] = refsNamed({ commits, head }, source.ref);
     if (other !== undefined)
       throw new ApiError(
         'Conflict',
         `${source.url} has both a branch and a tag "${source.ref}"; delete one, or set spec.source.ref to ${ref} or ${other}`,
       );
-    const branches = new Map(
-      [...commits].flatMap(([name, commit]) =>
-        name !== ref && name.startsWith('refs/heads/') ? [[name.slice(11), commit] as const] : [],
-      ),
-    );
+    const branches = otherBranches({ commits, head }, ref);
     if (ref !== undefined) return { followed: { ref, commit: commits.get(ref)! }, branches };
     const problem =
       source.ref === undefined
