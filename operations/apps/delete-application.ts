@@ -6,7 +6,7 @@ import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-err
 import { isEditable, type Removal, removeObjects } from '../../controllers/applications/remove-objects.ts';
 import { waitForObject } from '../objects/object-wait.ts';
 import { type AppAccess, readApplication } from './app-access.ts';
-import { forget, keptText, removalContext, shownMember } from './prune.ts';
+import { forget, keptText, readMember, removalContext, shownMember } from './prune.ts';
 import { deleteWithHooks, type Wait } from './requests.ts';
 import { deleteKeptData, listKeptData } from './templates/kept-data.ts';
 
@@ -62,8 +62,7 @@ async function missingRuns(access: AppAccess, { status }: Application): Promise<
 async function outcomeText(access: AppAccess, removal: Removal): Promise<string> {
   if (removal.outcome === 'kept') return keptText(removal);
   const { member } = removal;
-  const resource = removal.outcome === 'absent' ? await removalContext(access).resourceOf(member) : undefined;
-  const live = resource && (await access.client.get(resource, member).catch(undefinedIfNotFound));
+  const live = removal.outcome === 'absent' && (await readMember(access, member));
   return `${shownMember(member)} ${live ? 'left: it is not part of the application' : 'deleted'}`;
 }
 

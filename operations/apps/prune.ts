@@ -5,6 +5,7 @@ import type { Member } from '../../api/kinds/applications/application-shapes.ts'
 import { memberKey, memberOf } from '../../api/kinds/applications/application-state.ts';
 import { apiGroupOf } from '../../api/kinds/names.ts';
 import type { Application } from '../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import {
   type Removal,
@@ -82,6 +83,14 @@ export function removalContext({ client, discovery }: ClusterAccess): RemovalCon
       return find(await discovery.all()) ?? find(await discovery.refresh());
     },
   };
+}
+
+/** Returns undefined if the object does not exist, or if the cluster no longer serves its kind. */
+export async function readMember(access: ClusterAccess, member: Member): Promise<AnyObject | undefined> {
+  const resource = await removalContext(access).resourceOf(member);
+  return (resource && (await access.client.get(resource, member).catch(undefinedIfNotFound))) as
+    | AnyObject
+    | undefined;
 }
 
 export function shownMember({ apiVersion, kind, name }: Member): string {

@@ -15,7 +15,6 @@ import {
 import { hasDeletePolicy, hookStagesOf } from '../../../api/kinds/applications/sync-annotations.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
-import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { deleteHelmRecords } from '../../../controllers/applications/release-secrets.ts';
 import { durationMs } from '../../../lib/duration.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -35,7 +34,7 @@ import { isRun, isTemporary } from '../plan/object-roles.ts';
 import { carryOutRollback, planRollback } from '../plan/rollback-plan.ts';
 import { followsFailure } from '../plan/stuck-pods.ts';
 import { syncRelease } from '../plan/sync-waves.ts';
-import { prune, removalContext, shownMember } from '../prune.ts';
+import { prune, readMember, shownMember } from '../prune.ts';
 import { desiredOfRelease, readChart, setOutcome } from '../release-records.ts';
 
 /** Returns without recording anything if the signal aborts. Throws if the step should be repeated after a pause. */
@@ -146,14 +145,9 @@ async function restoreCurrent(
 
 /** A rollback does not stop the migration of the release that it replaces, because that could leave its data half changed. */
 async function warnOfUnfinishedRuns(access: AppAccess): Promise<void> {
-  const { client, clock } = access;
-  const readHealth = healthReader(client, clock.now());
+  const readHealth = healthReader(access.client, access.clock.now());
   for (const member of (await readApplication(access)).status.objects ?? []) {
-    const resource = member.run ? await removalContext(access).resourceOf(member) : undefined;
-    const object = (resource &&
-      (await client.get(resource, member).catch(undefinedIf('NotFound', 'Forbidden')))) as
-      | AnyObject
-      | undefined;
+    const object = member.run && (await readMember(access, member).catch(undefinedIf('Forbidden')));
     if (!object || !isRun({ object }) || object.metadata.deletionTimestamp) continue;
     const state = (await readHealth(object))?.state;
     if (state !== undefined && !['Complete', 'Failed', 'Suspended'].includes(state))

@@ -21,7 +21,7 @@ import { applyManager } from '../../apply/apply-objects.ts';
 import { type DesiredObject, withManifestPosition } from '../../apply/manifest-objects.ts';
 import { waitForObject } from '../../objects/object-wait.ts';
 import { type AppAccess, readApplication } from '../app-access.ts';
-import { prune, removalContext, shownMember } from '../prune.ts';
+import { prune, readMember, removalContext, shownMember } from '../prune.ts';
 import { isLeaving, listLiveWork, taskSpecsIn, withoutNullFields } from './live-work.ts';
 import { isRestorable, isTemporary } from './object-roles.ts';
 
@@ -123,9 +123,8 @@ async function listHolders(access: AppAccess, application: Application | undefin
   for (const member of application?.status.objects ?? []) {
     const isHolder = runsTasks(member) || traitsOf(member).network?.type === 'Service';
     if (!isHolder || holders.has(memberKey(member))) continue;
-    const resource = await removalContext(access).resourceOf(member);
-    const live = resource && (await client.get(resource, member).catch(undefinedIf('NotFound', 'Forbidden')));
-    if (live && belongsTo(live, application!)) holders.set(memberKey(member), live as AnyObject);
+    const live = await readMember(access, member).catch(undefinedIf('Forbidden'));
+    if (live && belongsTo(live, application!)) holders.set(memberKey(member), live);
   }
   return [...holders.values()];
 }
