@@ -46,21 +46,29 @@ export function WorkloadLogs({ target, ...selection }: Selection & { target: str
   );
 }
 
+/** Finds the last task that has ended in the timeline of `target`, and the log that its node retains. */
+function useRetainedLog(namespace: string | undefined, target: string, options?: { everyMs: number }) {
+  const timeline = useFetched<TimelineEntry[]>(withQuery('/timeline', { namespace, target }), options);
+  const { name, ended } = timeline.data?.findLast((entry) => entry.ended) ?? {};
+  if (!name || !ended) return undefined;
+  const { uid, node, containers } = ended;
+  const log = (
+    <Log key={uid} path={logPath({ namespace, name })} containers={containers} query={{ uid, node }} />
+  );
+  return { name, node, log };
+}
+
 /** The timeline records the end of a task shortly after its deletion, so this view asks again. */
 function LastTaskLog({ namespace, target }: { namespace: string | undefined; target: string }) {
-  const timeline = useFetched<TimelineEntry[]>(withQuery('/timeline', { namespace, target }), {
-    everyMs: 5000,
-  });
-  const { name, ended } = timeline.data?.findLast((entry) => entry.ended) ?? {};
-  if (!name || !ended) return <Empty title="No tasks" />;
-  const { uid, node, containers } = ended;
+  const last = useRetainedLog(namespace, target, { everyMs: 5000 });
+  if (!last) return <Empty title="No tasks" />;
   return (
     <>
       <p>
-        No task runs. This is the log of the last one, {name}. The timeline under Activity links to earlier
-        ones.
+        No task runs. This is the log of the last one, {last.name}. The timeline under Activity links to
+        earlier ones.
       </p>
-      <Log key={uid} path={logPath({ namespace, name })} containers={containers} query={{ uid, node }} />
+      {last.log}
     </>
   );
 }
@@ -83,15 +91,6 @@ export function TaskLog({ task: { metadata, spec, status } }: { task: Task }) {
 
 /** Shows the log of a deleted task, which its node retains. */
 export function RetainedLog({ address }: { address: ObjectAddress }) {
-  const timeline = useFetched<TimelineEntry[]>(
-    withQuery('/timeline', { namespace: address.namespace, target: `task/${address.name}` }),
-  );
-  const { ended } = timeline.data?.findLast((entry) => entry.ended) ?? {};
-  if (!ended) return null;
-  const { uid, node, containers } = ended;
-  return (
-    <Card title={`Log retained on ${node}`}>
-      <Log key={uid} path={logPath(address)} containers={containers} query={{ uid, node }} />
-    </Card>
-  );
+  const retained = useRetainedLog(address.namespace, `task/${address.name}`);
+  return retained ? <Card title={`Log retained on ${retained.node}`}>{retained.log}</Card> : null;
 }
