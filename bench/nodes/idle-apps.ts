@@ -9,6 +9,7 @@ import { execa } from 'execa';
 import { Application, Task } from '../../api/kinds/resources.ts';
 import { systemClock as clock, sleep } from '../../lib/clock.ts';
 import { tryOrUndefined } from '../../lib/errors.ts';
+import { sumBy } from '../../lib/sum.ts';
 import { clusterProcesses, untilAsleep, withGitServer } from '../kit/application-cluster.ts';
 import { gantry, type LocalCluster, partsOf } from '../kit/local-cluster.ts';
 import { childCpuSeconds, cpuSeconds, proportionalBytes } from '../kit/process-usage.ts';
@@ -69,15 +70,14 @@ async function usage(
   await sleep(clock, settle * 1000);
   const pids = clusterProcesses(home);
   const total = (read: (pid: number) => number): number =>
-    pids.reduce((sum, pid) => sum + (tryOrUndefined(() => read(pid)) || 0), 0);
+    sumBy(pids, (pid) => tryOrUndefined(() => read(pid)) || 0);
   const usedSeconds = (): number => total((pid) => cpuSeconds(pid) + childCpuSeconds(pid));
   const start = usedSeconds();
   await sleep(clock, seconds * 1000);
   const share = ((usedSeconds() - start) * 100) / seconds;
   const mebibytes = (group: string): number =>
-    Object.entries(partsOf(home).parts).reduce(
-      (sum, [name, { pid }]) => sum + (name.startsWith(group) ? proportionalBytes(pid) / 2 ** 20 : 0),
-      0,
+    sumBy(Object.entries(partsOf(home).parts), ([name, { pid }]) =>
+      name.startsWith(group) ? proportionalBytes(pid) / 2 ** 20 : 0,
     );
   const tasks = (await client.list(Task)).items.length;
   return [pids.length, tasks, share, total(proportionalBytes) / 2 ** 20, ...groups.map(mebibytes)];

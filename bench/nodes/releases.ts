@@ -13,6 +13,7 @@ import { execa } from 'execa';
 import { requestAnnotation } from '../../api/kinds/applications/application-names.ts';
 import { currentRelease } from '../../api/kinds/applications/application-state.ts';
 import { minAgeMs } from '../../api/kinds/images/image-retention.ts';
+import { cacheClaimName } from '../../api/kinds/images/registry-names.ts';
 import { Application, PersistentVolume, Secret, StoredImage } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { systemClock as clock, sleep } from '../../lib/clock.ts';
@@ -131,7 +132,7 @@ async function usage({ client, home }: LocalCluster): Promise<number[]> {
   // Files come and go while du runs, which it reports as an error.
   const { stdout } = await execa('du', ['-k', home.directory], { reject: false });
   const cacheVolume = (await client.list(PersistentVolume)).items.find(
-    ({ spec }) => spec.claimRef?.name === 'gantry-build-cache',
+    ({ spec }) => spec.claimRef?.name === cacheClaimName,
   );
   const sizes = stdout.split('\n').map((line) => line.split('\t') as [string, string]);
   const mebibytes = (matches: (path: string) => boolean): number =>

@@ -144,10 +144,11 @@ export const rollBackApp: CommandFunction<WaitOptions> = async (context, [name =
     to: release === undefined ? undefined : Number(release),
     wait,
   });
+  const finished = wait && (await readApplication(access));
   // A rollback without a deployer has printed its warnings already.
-  const { spec, status } = await readApplication(access);
-  if (wait && spec.source)
-    for (const warning of currentRelease(status)?.warnings ?? []) printServerWarning(context.io, warning);
+  if (finished?.spec.source)
+    for (const warning of currentRelease(finished.status)?.warnings ?? [])
+      printServerWarning(context.io, warning);
   access.onProgress(
     `application/${access.name} ${wait ? 'rolled' : 'is rolling'} back to ${releaseName(target)}`,
   );

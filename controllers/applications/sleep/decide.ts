@@ -27,18 +27,18 @@ export function isIdle(application: Application): boolean {
   );
 }
 
-/** Returns whether a user has stopped the job, sets its size, or has not let it sleep. */
-export function isSizedByUser(job: Job): boolean {
-  if (job.metadata.annotations?.[sleepAnnotation] !== 'true') return true;
+/** Returns whether the job allows sleeping, and no user has stopped it or sets its size. */
+export function maySleep(job: Job): boolean {
   const { replicas = 1, suspend, scale } = job.spec;
-  return replicas !== 1 || suspend === true || (scale !== undefined && sleepStateOf(job) === undefined);
+  const isSizedByUser =
+    replicas !== 1 || suspend === true || (scale !== undefined && sleepStateOf(job) === undefined);
+  return job.metadata.annotations?.[sleepAnnotation] === 'true' && !isSizedByUser;
 }
 
 /** Returns how long the deployer may still sleep, which is 0 if it must run. */
 export function sleepLeftMs(application: Application, job: Job, nowMs: number): number {
   const { asleep, wakeTime } = application.status.idle ?? {};
-  if (!asleep || !isIdle(application) || isSizedByUser(job) || asleep.template !== templateDigest(job))
-    return 0;
+  if (!asleep || !isIdle(application) || !maySleep(job) || asleep.template !== templateDigest(job)) return 0;
   const sinceMs = Date.parse(asleep.since);
   const { lastScaleTime } = job.status.scale ?? {};
   const wasWokenByRequest = desiredTaskCount(job) > 0 && Date.parse(lastScaleTime ?? '') > sinceMs;

@@ -28,7 +28,7 @@ import { isWritten } from '../../toolkit/ignoring-changes.ts';
 import { outgoingCachedKinds } from '../../toolkit/outgoing/outgoing.ts';
 import { isDeployerOf } from '../deployer-job.ts';
 import { type CheckContext, cachedKinds, haveObjectsChanged, haveRefsChanged } from './check.ts';
-import { isIdle, isSizedByUser, obstacleToSleep, templateDigest } from './decide.ts';
+import { isIdle, maySleep, obstacleToSleep, templateDigest } from './decide.ts';
 
 /** It is high so that servers that do not answer delay no other namespace. */
 const concurrency = 256;
@@ -90,7 +90,7 @@ class Checker {
     const hasTurn = (this.#running.get(namespace) ?? 0) < maxChecksPerNamespace;
     if (!hasTurn && (!asleep || nowMs - dueMs < maxDelayMs)) return { requeueAfterMs: turnPollMs };
     const job = cache(Job).get({ namespace, name: deployerName(name) });
-    if (!job || !isDeployerOf(job, application) || isSizedByUser(job))
+    if (!job || !isDeployerOf(job, application) || !maySleep(job))
       return { requeueAfterMs: maxObjectsIntervalMs };
     const outcome: Outcome = hasTurn
       ? await this.#check({ application, job, withRefs: !asleep || schedule.refsAtMs <= nowMs }, context)

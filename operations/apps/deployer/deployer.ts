@@ -249,7 +249,7 @@ export class Deployer {
       if (!application || !head || head.generation !== application.metadata.generation) return undefined;
       const nextMs = await step(access, application, head);
       if (nextMs === undefined) return undefined;
-      // The loop of releases otherwise comes back by itself, when the quiet time ends.
+      // During the quiet time, the release loop has already scheduled its next turn for the end of that time.
       if (access.clock.monotonicMs() >= this.#busyAtMs + quietMs) this.#loops.releases.wake();
       await this.#stayAwake(access);
       return nextMs;

@@ -113,7 +113,8 @@ export async function planCommit(
       running &&
       changedFields(
         access,
-        [running.objects, wanted.map(({ object }) => object)],
+        running.objects,
+        wanted.map(({ object }) => object),
         inputs.readsRevision ? { left: running.helmRevision!, right: release.version } : undefined,
       );
     if (

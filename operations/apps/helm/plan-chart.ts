@@ -151,10 +151,11 @@ export async function prepareRecords(access: AppAccess): Promise<(object: AnyObj
  */
 export function changedFields(
   access: AppAccess,
-  [left, right]: readonly (readonly AnyObject[])[],
+  left: readonly AnyObject[],
+  right: readonly AnyObject[],
   revisions?: { left: number; right: number },
 ): Map<string, string[]> {
-  const byKey = (objects: readonly AnyObject[] = []) =>
+  const byKey = (objects: readonly AnyObject[]) =>
     new Map(
       objects
         .filter((object) => !isChartHook(object))

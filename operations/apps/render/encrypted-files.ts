@@ -128,10 +128,11 @@ export class DecryptedFiles {
   /** Returns the file whose encrypted value is in a text of the JSON value, alone or as a word, such as in a URL. */
   fileOfValueIn(value: unknown): string | undefined {
     if (this.#hiddenValues.size === 0 || !value) return undefined;
-    const fileOf = (part: unknown): string | undefined =>
-      typeof value === 'string' ? this.#hiddenValues.get(part as string) : this.fileOfValueIn(part);
-    const parts = typeof value === 'string' ? [value, ...value.split(/[\s"'=:;,@]+/)] : Object.values(value);
-    return parts.map(fileOf).find((file) => file !== undefined);
+    const files =
+      typeof value === 'string'
+        ? [value, ...value.split(/[\s"'=:;,@]+/)].map((word) => this.#hiddenValues.get(word))
+        : Object.values(value).map((member) => this.fileOfValueIn(member));
+    return files.find((file) => file !== undefined);
   }
 
   #add(path: string, content: Uint8Array): void {

@@ -70,7 +70,7 @@ export async function renderChart(request: RenderRequest): Promise<Manifest[]> {
   const again = withHelmHooks(parse((await dryRun()).manifest), () => {});
   const [first = [], second = []] = [manifests, again].map((all) => all.map(({ object }) => object));
   const otherHooks = manifests.filter((one) => !isDue(one));
-  request.onChart({ release, isUpgrade, otherHooks, randomFields: changedFields(access, [first, second]) });
+  request.onChart({ release, isUpgrade, otherHooks, randomFields: changedFields(access, first, second) });
   return manifests.filter(isDue);
 }
 
