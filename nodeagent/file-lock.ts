@@ -25,11 +25,16 @@ export async function lockFile(path: string, signal: AbortSignal): Promise<Unloc
   }
 }
 
-async function flock({ fd }: FileHandle, signal: AbortSignal): Promise<void> {
+/** Locks an open file until it is closed. `flags` are those of flock(1). Throws if the lock was not taken. */
+export async function flock(
+  { fd }: FileHandle,
+  signal: AbortSignal,
+  flags: readonly string[] = [],
+): Promise<void> {
   const { execa } = await import('execa');
   // The types of execa list only the descriptors up to 9, although it passes on any.
   const stdio = ['ignore', 'ignore', 'pipe', fd as 3] as const;
   await startInGroup({ signal }, (group) =>
-    execa('flock', ['3'], { ...toolOptions, ...group, stdio, reject: true }),
+    execa('flock', [...flags, '3'], { ...toolOptions, ...group, stdio, reject: true }),
   ).child;
 }

@@ -14,6 +14,7 @@ import type { BuildFiles, BuildSource } from './build-files.ts';
 import { buildStage, type StageRequest } from './build-stage.ts';
 import { buildah, type Runner, withPrivateDirectory } from './build-tools.ts';
 import { type GuardedStage, guardStages } from './buildah-differences.ts';
+import { withCacheRetention } from './cache-retention.ts';
 import {
   type ContextFile,
   type ContextFilter,
@@ -44,6 +45,11 @@ export interface LocalBuildRequest extends StageRequest, BuildSource, Evaluation
 
 /** Returns the image's ID, which is the digest of its configuration. Throws ApiError. */
 export async function buildLocally(request: LocalBuildRequest, files: BuildFiles): Promise<string> {
+  return `sha256:${await withCacheRetention(request, () => buildStages(request, files))}`;
+}
+
+/** Returns the image IDs of the target and then of the other stages. */
+async function buildStages(request: LocalBuildRequest, files: BuildFiles): Promise<[string, ...string[]]> {
   const { cacheDirectory, network = 'host', labels = {}, signal, receiveContext } = request;
   const target = await evaluateDockerfile(parseDockerfile(files.dockerfile), request);
   const labelWords = Object.entries(labels).map((pair) => pair.join('='));
@@ -65,7 +71,8 @@ export async function buildLocally(request: LocalBuildRequest, files: BuildFiles
       const ids = new Map<Stage | LocalImage, string>();
       for (const stage of stages)
         ids.set(stage.stage, await buildStage(stage, { request, directory, context, ids }));
-      return `sha256:${ids.get(target)}`;
+      const others = stages.filter(({ stage }) => stage !== target).map(({ stage }) => ids.get(stage)!);
+      return [ids.get(target)!, ...others.reverse()];
     },
     join(cacheDirectory, 'tmp'),
   );

@@ -125,6 +125,7 @@ async function prepareDirectories(): Promise<string> {
   const links = {
     storage: 'storage',
     'tmp/generations': 'generations',
+    'tmp/builds': 'builds',
     // The name of the directory of cache mounts depends on the version of buildah.
     'tmp/buildah-cache': 'mounts',
     'tmp/buildah-cache-0': 'mounts',
