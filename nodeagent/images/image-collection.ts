@@ -12,6 +12,7 @@ import { randomUUID } from 'node:crypto';
 import { lstat, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifMissing } from '../../lib/errors.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import { readPreloaded } from './archives/preload.ts';
 import { downloadRecords } from './blob-access.ts';
 import { partsOf, removeUnusedBlobs } from './blob-removal.ts';
@@ -19,6 +20,7 @@ import { readNames, removeName } from './image-names.ts';
 import { blobPath, imageDirectory, imageSizeBytes, readMeta } from './image-store.ts';
 import { layersDirectory, readLayerMeta } from './layers/layer-store.ts';
 import { closeStaleViews } from './layers/merged-view.ts';
+import { storedRepositoryOf } from './registry/cluster-registry.ts';
 
 export interface ImageGcOptions {
   nowMs: number;
@@ -32,6 +34,8 @@ export interface ImageGcOptions {
   bytes?: number;
   /** Whether to remove images that were loaded from archives too. */
   removesLoaded?: boolean;
+  /** The digests of the only images that may be removed. */
+  candidates?: readonly string[];
 }
 
 export interface ImageGcResult {
@@ -48,7 +52,8 @@ const leftoverMs = 3_600_000;
 export async function collectImages(directory: string, collection: ImageGcOptions): Promise<ImageGcResult> {
   const { nowMs, bytes = Number.POSITIVE_INFINITY } = collection;
   const collected: ImageGcResult = { removed: [], freedBytes: 0 };
-  for (const digest of await byLastUse(directory)) {
+  const digests = collection.candidates ?? (await byLastUse(directory)).map(({ digest }) => digest);
+  for (const digest of digests) {
     if (collected.freedBytes >= bytes) break;
     // Check whether each image is in use just before removing it. Earlier removals may have taken a long
     // time, so an earlier check could be out of date.
@@ -66,15 +71,41 @@ export async function collectImages(directory: string, collection: ImageGcOption
   return collected;
 }
 
-/** Returns the digests of all images, least recently used first. */
-async function byLastUse(directory: string): Promise<string[]> {
+/**
+ * Returns the digests of the images from the cluster's registry that were last used before `usedBeforeMs`. Leaves out
+ * the `kept` most recently used ones of each repository, and those that also have another name.
+ */
+export async function supersededImages(
+  directory: string,
+  kept: number,
+  usedBeforeMs: number,
+): Promise<string[]> {
+  const repositories = new Map<string, (string | undefined)[]>();
+  for (const [name, { digest }] of await readNames(directory))
+    addToGroup(repositories, digest, storedRepositoryOf(name));
+  const seen = new Map<string | undefined, number>();
+  const superseded: string[] = [];
+  for (const { digest, atMs } of (await byLastUse(directory)).reverse()) {
+    const own = [...new Set(repositories.get(digest) ?? [undefined])];
+    for (const repository of own) seen.set(repository, (seen.get(repository) ?? 0) + 1);
+    if (
+      atMs < usedBeforeMs &&
+      own.every((repository) => repository !== undefined && seen.get(repository)! > kept)
+    )
+      superseded.push(digest);
+  }
+  return superseded;
+}
+
+/** Returns all images with the time of their last use, least recently used first. */
+async function byLastUse(directory: string): Promise<{ digest: string; atMs: number }[]> {
   const digests = (await readdir(join(directory, 'images')).catch(ifMissing([]))).map(
     (hex) => `sha256:${hex}`,
   );
   const used = await Promise.all(
     digests.map(async (digest) => ({ digest, atMs: await usedAtMs(directory, digest) })),
   );
-  return used.sort((one, other) => one.atMs - other.atMs).map(({ digest }) => digest);
+  return used.sort((one, other) => one.atMs - other.atMs);
 }
 
 async function isUsed(

@@ -1,6 +1,8 @@
 /**
  * Image garbage collection, as in the kubelet: when disk usage exceeds the high threshold, unused images are
  * removed until it falls to the low threshold. Other code that needs disk space calls `freeSpace`.
+ *
+ * Each built commit brings a new image, so the earlier images from the cluster's registry are removed on any disk.
  */
 
 import { statfs } from 'node:fs/promises';
@@ -8,7 +10,12 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { PartOptions } from '../part-options.ts';
-import { collectImages, type ImageGcOptions, type ImageGcResult } from './image-collection.ts';
+import {
+  collectImages,
+  type ImageGcOptions,
+  type ImageGcResult,
+  supersededImages,
+} from './image-collection.ts';
 import { findImage, touchImage } from './image-store.ts';
 import type { LayerCache } from './layer-cache.ts';
 
@@ -24,7 +31,13 @@ export interface CollectorOptions extends PartOptions {
   onEvent: (event: Happening) => void;
 }
 
+type Selection = Omit<ImageGcOptions, 'inUse' | 'nowMs'>;
+
 const intervalMs = 60_000;
+/** How many versions of a stored image stay on the node, so that a rollback to a recent one needs no pull. */
+const keptStoredVersions = 3;
+/** A scheduled job may use an earlier version regularly. */
+const minSupersededAgeMs = 24 * 3_600_000;
 
 export class ImageCollector {
   readonly #options: CollectorOptions;
@@ -64,18 +77,34 @@ export class ImageCollector {
     // the image store do not remove them.
     for (const digest of await this.#inUse()) await touchImage(directory, digest, this.#options.clock.now());
     await this.#options.layerCache?.trim();
+    await this.#removeSuperseded();
     const disk = await statfs(directory);
     const usedPercent = 100 * (1 - disk.bavail / disk.blocks);
     if (usedPercent < highPercent) return;
     await this.freeSpace(((usedPercent - lowPercent) / 100) * disk.blocks * disk.bsize);
   }
 
-  async #collect(how: Omit<ImageGcOptions, 'inUse' | 'nowMs'>, purpose: string): Promise<ImageGcResult> {
+  async #removeSuperseded(): Promise<void> {
+    const { directory, clock } = this.#options;
+    const minAgeMs = Math.max(this.#options.minAgeMs, minSupersededAgeMs);
+    const candidates = await supersededImages(directory, keptStoredVersions, clock.now() - minAgeMs);
+    if (candidates.length > 0)
+      await this.#remove({ minAgeMs, candidates }, 'that newer versions have replaced');
+  }
+
+  /** Empties the layer cache, and then removes images. */
+  async #collect(how: Selection, purpose: string): Promise<ImageGcResult> {
+    const cachedBytes = (await this.#options.layerCache?.trim(0)) ?? 0;
+    const collected = await this.#remove({ ...how, bytes: how.bytes && how.bytes - cachedBytes }, purpose);
+    // The blobs of a removed image free no space while the cache links to them.
+    await this.#options.layerCache?.trim(0);
+    return { ...collected, freedBytes: collected.freedBytes + cachedBytes };
+  }
+
+  async #remove(how: Selection, purpose: string): Promise<ImageGcResult> {
     const { directory, onEvent, clock, logger } = this.#options;
     const inUse = (): Promise<Set<string>> => this.#inUse();
-    const cachedBytes = (await this.#options.layerCache?.trim(0)) ?? 0;
-    const bytes = how.bytes && how.bytes - cachedBytes;
-    const collected = await collectImages(directory, { ...how, bytes, inUse, nowMs: clock.now() });
+    const collected = await collectImages(directory, { ...how, inUse, nowMs: clock.now() });
     for (const { names, digest, sizeBytes } of collected.removed)
       logger.info({ names, digest, sizeBytes }, 'removed an unused image');
     const images = collected.removed.map(({ names, digest }) => shortestOf(names) ?? digest);
@@ -83,9 +112,7 @@ export class ImageCollector {
       const message = `removed unused images (${formatMebibytes(collected.freedBytes)}) ${purpose}: ${images.join(', ')}`;
       onEvent({ type: 'Normal', reason: 'ImagesRemoved', message });
     }
-    // The blobs of a removed image free no space while the cache links to them.
-    await this.#options.layerCache?.trim(0);
-    return { ...collected, freedBytes: collected.freedBytes + cachedBytes };
+    return collected;
   }
 
   async #inUse(): Promise<Set<string>> {

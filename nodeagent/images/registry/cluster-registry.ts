@@ -40,6 +40,12 @@ export function storedName(name: ImageName, { namespace, digest }: StoredSource)
   return { registry, repository: `${namespace}/${repositoryOf(name)}`, digest };
 }
 
+/** Returns the namespace and repository of a name that `storedName` gave, or undefined for any other name. */
+export function storedRepositoryOf(reference: string): string | undefined {
+  const name = parseReference(reference);
+  return name?.registry === registry ? name.repository : undefined;
+}
+
 /** Returns the namespace's entry in an image's access list. The prefix distinguishes it from credential entries. */
 export function namespaceFingerprint({ namespace, namespaceUid }: StoredSource): string {
   return `namespace-${sha256Hex(`${namespace}/${namespaceUid}`)}`;

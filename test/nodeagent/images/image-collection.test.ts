@@ -24,7 +24,8 @@ import { pinBlobs, removeUnusedBlobs } from '../../../nodeagent/images/blob-remo
 import { BlobUploads } from '../../../nodeagent/images/blob-uploads.ts';
 import { collectImages } from '../../../nodeagent/images/image-collection.ts';
 import { ImageCollector } from '../../../nodeagent/images/image-collector.ts';
-import { blobPath, inScratch, touchImage } from '../../../nodeagent/images/image-store.ts';
+import { readNames, writeName } from '../../../nodeagent/images/image-names.ts';
+import { blobPath, imageDirectory, inScratch, touchImage } from '../../../nodeagent/images/image-store.ts';
 
 const digestOf = (content: string): string => sha256(Buffer.from(content));
 const config = { mediaType: 'application/vnd.oci.image.config.v1+json', size: 2, digest: digestOf('{}') };
@@ -84,6 +85,42 @@ test('a loaded image is removed only by a prune, and each removal is recorded as
     'ImagesRemoved: removed unused images to free disk space: damaged',
     "ImagesRemoved: removed unused images for 'gantry image prune': whole",
   ]);
+});
+
+test('earlier versions of a stored image are removed on an empty disk, unless they are recent, needed or have another name', async () => {
+  const clock = new VirtualClock(Date.now());
+  const nameOf = (repository, hours) => `gantry.internal/${repository}@${digestOf(`${hours}`)}`;
+  const add = async (name, hours) => {
+    const digest = digestOf(`${hours}`);
+    mkdirSync(imageDirectory(directory, digest), { recursive: true });
+    writeFileSync(join(imageDirectory(directory, digest), 'meta.json'), '{"config":{},"sizeBytes":1}');
+    await writeName(directory, name, { digest, origin: 'pulled' });
+    await touchImage(directory, digest, clock.now() - hours * 3_600_000);
+  };
+  for (const hours of [1, 2, 3, 23, 25, 26, 27, 28]) await add(nameOf('red/web', hours), hours);
+  for (const hours of [26, 41, 42, 43]) await add(nameOf('blue/web', hours), hours);
+  for (const hours of [27, 51, 52, 53, 54]) await add(`registry.test/web:${hours}`, hours);
+  const before = [...(await readNames(directory)).keys()];
+  const events = [];
+  const collector = new ImageCollector({
+    directory,
+    references: () => [nameOf('red/web', 28)],
+    highPercent: 101,
+    lowPercent: 100,
+    minAgeMs: 0,
+    onEvent: ({ message }) => events.push(message),
+    clock,
+    logger: silentLogger,
+  });
+  collector.start();
+  await clock.advance(0);
+  await collector.stop();
+  const after = await readNames(directory);
+  expect(before.filter((name) => !after.has(name)).sort()).toEqual([
+    nameOf('blue/web', 43),
+    nameOf('red/web', 25),
+  ]);
+  expect(events).toEqual([expect.stringContaining('that newer versions have replaced')]);
 });
 
 test('two agents that share the store can collect at once', async () => {
