@@ -7,7 +7,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
 import { requestAnnotation } from '../../api/kinds/applications/application-names.ts';
@@ -23,9 +23,9 @@ import { clusterProcesses, until, withGitServer } from '../kit/application-clust
 import { gantry, type LocalCluster, partsOf } from '../kit/local-cluster.ts';
 import type { Table } from '../kit/table.ts';
 
-const samples = 10;
-/** Covers the restart of the API server, and the registry's garbage collection. */
-const retentionMs = 20_000;
+const samples = 5;
+/** Covers the restart of the API server, and the garbage collections of the registry and of the nodes. */
+const retentionMs = 65_000;
 
 const filesOf = (release: number) => ({
   'settings.json': {
@@ -75,10 +75,11 @@ export async function run(args: string[]): Promise<Table> {
         'logs, MiB',
         'store, MiB',
         'build cache, MiB',
+        "nodes' images, MiB",
         'whole cluster, MiB',
       ],
       rows,
-      notes: ['The logs, the store, the build cache and the images on the nodes have limits of their own.'],
+      notes: ['The run ends before the logs are rotated and before history expires.'],
     };
   });
 }
@@ -110,8 +111,8 @@ async function application(
 }
 
 /**
- * Images expire an hour after their push, and the rule runs hourly. So that the benchmark takes less than days, this
- * function backdates the images and their files, and restarts the API server, which applies the rule when it starts.
+ * Images expire an hour after their push, and on a node a day after their last use. So that the benchmark takes less than
+ * days, this function backdates the images and their files, and restarts the API server, which then applies its rule.
  */
 async function applyRetention({ client, home }: LocalCluster): Promise<void> {
   const pushTime = timestamp(clock.now() - 24 * minAgeMs);
@@ -119,10 +120,17 @@ async function applyRetention({ client, home }: LocalCluster): Promise<void> {
     const versions = image.versions.map((version) => ({ ...version, pushTime }));
     await client.update(StoredImage, { ...image, versions });
   }
-  const files = ['-path', '*/docker/registry/v2/repositories/*'];
-  await execa('find', [home.directory, ...files, '-exec', 'touch', '-d', pushTime, '{}', '+'], {
-    reject: false,
-  });
+  const files = [
+    '(',
+    '-path',
+    '*/docker/registry/v2/repositories/*',
+    '-o',
+    '-path',
+    '*/images/*/meta.json',
+    ')',
+  ];
+  const backdate = ['-exec', 'touch', '-r', '{}', '-d', '-25 hours', '{}', ';'];
+  await execa('find', [home.directory, ...files, ...backdate], { reject: false });
   process.kill(partsOf(home).parts['apiserver']!.pid, 'SIGKILL');
   await sleep(clock, retentionMs);
   await until('the API server', () => client.list(Application).catch(() => false));
@@ -135,10 +143,11 @@ async function usage({ client, home }: LocalCluster): Promise<number[]> {
     ({ spec }) => spec.claimRef?.name === cacheClaimName,
   );
   const sizes = stdout.split('\n').map((line) => line.split('\t') as [string, string]);
+  const imageStores = sizes.filter(([, path]) => path.endsWith('/names')).map(([, path]) => dirname(path));
   const mebibytes = (matches: (path: string) => boolean): number =>
     sizes.reduce((sum, [size, path]) => sum + (matches(path) ? Number(size) / 1024 : 0), 0);
   return [
-    clusterProcesses(home).length,
+    await lastingProcesses(home),
     (await client.list(Secret)).items.length,
     (await client.list(StoredImage)).items.flatMap(({ versions }) => versions).length,
     mebibytes((path) => /\/volumes\/(.*\/)?(work|tmp)$/.test(path)),
@@ -146,6 +155,14 @@ async function usage({ client, home }: LocalCluster): Promise<number[]> {
     mebibytes((path) => path.endsWith('/logs')),
     mebibytes((path) => path === join(home.directory, 'store')),
     mebibytes((path) => path === cacheVolume?.spec.local?.path),
+    mebibytes((path) => imageStores.includes(path)),
     mebibytes((path) => path === home.directory),
   ];
+}
+
+/** Counts the processes that live for three seconds, which leaves out a deployer's running check of its repository. */
+async function lastingProcesses(home: LocalCluster['home']): Promise<number> {
+  const earlier = new Set(clusterProcesses(home));
+  await sleep(clock, 3000);
+  return clusterProcesses(home).filter((pid) => earlier.has(pid)).length;
 }
