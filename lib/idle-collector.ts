@@ -2,7 +2,7 @@
  * Collects the garbage of an idle process. V8 does not collect a heap that is below its floor
  * (`--initial-old-space-size`), so lease renewals alone would slowly fill it with garbage (design 0092).
  *
- * Invariant: a busy process, or one with a large heap, is never paused.
+ * Invariant: a busy process is never paused, and one with many live objects at most once after each busy period.
  */
 import { getHeapSpaceStatistics } from 'node:v8';
 import { backgroundClock, type Clock } from './clock.ts';
@@ -15,6 +15,8 @@ export interface CollectedProcess {
   /** Returns the size of the objects in V8's old space, including garbage. */
   oldSpaceBytes(): number;
   collect(): void;
+  /** Compacts the heap, and returns its free pages to the system. This takes longer than `collect`. */
+  shrink(): void;
 }
 
 const intervalMs = 30_000;
@@ -23,8 +25,10 @@ const idleCpuShare = 0.05;
 /** The idle time before a collection. Collecting in a short lull would slow down the next burst of requests. */
 const minIdleMs = 5 * 60_000;
 const minGrowthBytes = 4 * 2 ** 20;
-/** Larger heaps are not collected, because a collection pauses the process for a time that grows with the heap. */
-const maxHeapBytes = 64 * 2 ** 20;
+/** Above the highest heap floor, V8 collects the garbage without help. */
+const maxHeapBytes = 160 * 2 ** 20;
+/** A collection pauses the process for a time that grows with the live objects. */
+const maxLiveBytes = 64 * 2 ** 20;
 
 /** Returns the loop that collects the garbage of `target`. The caller starts it. */
 export function idleCollector(target: CollectedProcess, clock: Clock): Loop {
@@ -33,13 +37,16 @@ export function idleCollector(target: CollectedProcess, clock: Clock): Loop {
   let liveBytes = 0;
   const step = async (): Promise<void> => {
     const [cpuMs, bytes] = [target.cpuMs(), target.oldSpaceBytes()];
-    if (cpuMs - lastCpuMs >= idleCpuShare * intervalMs) idleSinceMs = clock.monotonicMs();
+    // After a busy period, the live size is unknown, and V8 may hold free pages although the heap has not grown.
+    if (cpuMs - lastCpuMs >= idleCpuShare * intervalMs) [idleSinceMs, liveBytes] = [clock.monotonicMs(), 0];
     const isIdle = clock.monotonicMs() - idleSinceMs >= minIdleMs;
     lastCpuMs = cpuMs;
     liveBytes = Math.min(liveBytes, bytes);
-    if (!isIdle || bytes > maxHeapBytes || bytes - liveBytes < minGrowthBytes) return;
+    if (!isIdle || bytes > maxHeapBytes || liveBytes > maxLiveBytes || bytes - liveBytes < minGrowthBytes)
+      return;
     target.collect();
-    liveBytes = target.oldSpaceBytes();
+    if (target.oldSpaceBytes() <= maxLiveBytes) target.shrink();
+    [liveBytes, lastCpuMs] = [target.oldSpaceBytes(), target.cpuMs()];
   };
   return new Loop({ name: 'idle-collector', step, intervalMs, clock, logger: stderrLogger });
 }
@@ -47,7 +54,10 @@ export function idleCollector(target: CollectedProcess, clock: Clock): Loop {
 /** Runs the collector until this process exits. Does nothing unless Node.js was started with `--expose-gc`. */
 export function collectWhenIdle(): void {
   const { gc } = globalThis;
-  if (gc) idleCollector({ cpuMs: ownCpuMs, oldSpaceBytes, collect: () => gc() }, backgroundClock).start();
+  if (!gc) return;
+  // Node.js 24 keeps the pages that an ordinary collection frees. Node.js 20 returns them, and only scavenges here.
+  const shrink = (): void => gc({ type: 'major', execution: 'sync', flavor: 'last-resort' });
+  idleCollector({ cpuMs: ownCpuMs, oldSpaceBytes, collect: () => gc(), shrink }, backgroundClock).start();
 }
 
 export function ownCpuMs(): number {

@@ -4,32 +4,43 @@ import { expect, test } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
 import { idleCollector } from '../../lib/idle-collector.ts';
 
-/** Returns the minutes, of the first ten, at which a process with 1 MiB of garbage a minute is collected. */
-async function collections({ cpuShare, liveMib }: { cpuShare: number; liveMib: number }): Promise<number[]> {
+/** Returns the minutes, of the first 15, at which a process is collected and shrunk. */
+async function collections({ liveMib, garbageMibPerMinute = 1, cpuMsAt = (minute) => minute * 600 }) {
   const clock = new VirtualClock(0);
-  const minute = (): number => clock.monotonicMs() / 60_000;
-  const minutes: number[] = [];
+  const minute = () => clock.monotonicMs() / 60_000;
+  const [collected, shrunk] = [[], []];
   const target = {
-    cpuMs: () => clock.monotonicMs() * cpuShare,
-    oldSpaceBytes: () => (liveMib + minute() - (minutes.at(-1) ?? 0)) * 2 ** 20,
-    collect: () => void minutes.push(minute()),
+    cpuMs: () => cpuMsAt(minute()),
+    oldSpaceBytes: () => (liveMib + (minute() - (collected.at(-1) ?? 0)) * garbageMibPerMinute) * 2 ** 20,
+    collect: () => collected.push(minute()),
+    shrink: () => shrunk.push(minute()),
   };
   const loop = idleCollector(target, clock).start();
-  await clock.advance(600_000);
+  await clock.advance(900_000);
   await loop.stop();
-  return minutes;
+  return { collected, shrunk };
 }
 
 test('an idle process is collected after five minutes, and whenever it has grown by 4 MiB', async () => {
-  expect(await collections({ cpuShare: 0.01, liveMib: 25 })).toEqual([5, 9]);
+  expect(await collections({ liveMib: 25 })).toEqual({ collected: [5, 9, 13], shrunk: [5, 9, 13] });
 });
 
 test('a busy process is not collected', async () => {
-  expect(await collections({ cpuShare: 0.1, liveMib: 25 })).toEqual([]);
+  expect((await collections({ liveMib: 25, cpuMsAt: (minute) => minute * 6000 })).collected).toEqual([]);
 });
 
-test('a large heap is not collected', async () => {
-  expect(await collections({ cpuShare: 0.01, liveMib: 100 })).toEqual([]);
+test('a process is shrunk after a burst whose garbage V8 has collected', async () => {
+  const cpuMsAt = (minute) => (minute < 7 ? 0 : 10_000);
+  expect((await collections({ liveMib: 25, garbageMibPerMinute: 0, cpuMsAt })).shrunk).toEqual([5, 12]);
+});
+
+test('a small heap with much garbage is shrunk', async () => {
+  expect((await collections({ liveMib: 25, garbageMibPerMinute: 20 })).shrunk[0]).toBe(5);
+});
+
+test('a heap with many live objects is collected only once, and a large one never', async () => {
+  expect(await collections({ liveMib: 100 })).toEqual({ collected: [5], shrunk: [] });
+  expect((await collections({ liveMib: 200 })).collected).toEqual([]);
 });
 
 test('the collector does not keep a process alive', async () => {
