@@ -47,7 +47,8 @@ echo "bytes $(size)"`;
  * check finds it missing, and fails before its version is recorded.
  *
  * Further arguments name the only repositories to collect. The script then also spares what a running push has
- * stored, which is the uploads and the recent links.
+ * stored, which is the uploads and the recent links. A finished upload leaves a directory without `startedat`, which
+ * docker-registry itself never purges.
  */
 export const collectScript = `${prelude}
 filter() { grep "$@" || [ $? = 1 ]; }
@@ -75,6 +76,8 @@ before=$(size)
 : >$work/unlinked
 for repository in "\${repositories[@]}"; do
   tidy rm -rf "$repository"/_uploads
+  for upload in "$repository"/_uploads/*; do [ -e "$upload/startedat" ] || echo "$upload"; done |
+    settled | { xargs -r rm -rf || true; }
   lines "$repository"/_manifests/revisions/sha256/* | filter -vxFf $work/keep | remove_links
   lines "$repository"/_layers/sha256/* >$work/layers
   sed 's|.*/||' $work/layers >$work/digests

@@ -80,3 +80,15 @@ it('a collection after the retention rule spares other repositories, and what a 
   expect(stored()).toEqual([manifest, 'kept', 'shared']);
   expect([upload, linkPath('own.app2', 'other')].map(existsSync)).toEqual([true, true]);
 });
+
+it('a collection after the retention rule removes what finished uploads have left, and spares a slow upload', async () => {
+  const { collect, linkPath } = setUp();
+  const uploads = ['finished', 'slow'].map((id) =>
+    join(linkPath('own.app', 'kept'), '../../../_uploads', id),
+  );
+  for (const upload of uploads) mkdirSync(join(upload, 'hashstates'), { recursive: true });
+  writeFileSync(join(uploads[1], 'startedat'), '');
+  for (const upload of uploads) utimesSync(upload, 0, 0);
+  await collect({ only: ['own.app'] });
+  expect(uploads.map(existsSync)).toEqual([false, true]);
+});
