@@ -5,10 +5,14 @@ import { VirtualClock } from '../../lib/clock.ts';
 import { idleCollector } from '../../lib/idle-collector.ts';
 
 /** Returns the minutes, of the first 15, at which a process is collected and shrunk. */
-async function collections({ liveMib, garbageMibPerMinute = 1, cpuMsAt = (minute) => minute * 600 }) {
+async function collections({
+  liveMib = 0,
+  garbageMibPerMinute = 1,
+  cpuMsAt = (minute: number) => minute * 600,
+}) {
   const clock = new VirtualClock(0);
   const minute = () => clock.monotonicMs() / 60_000;
-  const [collected, shrunk] = [[], []];
+  const [collected, shrunk]: [number[], number[]] = [[], []];
   const target = {
     cpuMs: () => cpuMsAt(minute()),
     oldSpaceBytes: () => (liveMib + (minute() - (collected.at(-1) ?? 0)) * garbageMibPerMinute) * 2 ** 20,
@@ -30,7 +34,7 @@ test('a busy process is not collected', async () => {
 });
 
 test('a process is shrunk after a burst whose garbage V8 has collected', async () => {
-  const cpuMsAt = (minute) => (minute < 7 ? 0 : 10_000);
+  const cpuMsAt = (minute: number) => (minute < 7 ? 0 : 10_000);
   expect((await collections({ liveMib: 25, garbageMibPerMinute: 0, cpuMsAt })).shrunk).toEqual([5, 12]);
 });
 

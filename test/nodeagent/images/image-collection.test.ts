@@ -89,8 +89,9 @@ test('a loaded image is removed only by a prune, and each removal is recorded as
 
 test('earlier versions of a stored image are removed on an empty disk, unless they are recent, needed or have another name', async () => {
   const clock = new VirtualClock(Date.now());
-  const nameOf = (repository, hours) => `gantry.internal/${repository}@${digestOf(`${hours}`)}`;
-  const add = async (name, hours) => {
+  const nameOf = (repository: string, hours: number) =>
+    `gantry.internal/${repository}@${digestOf(`${hours}`)}`;
+  const add = async (name: string, hours: number) => {
     const digest = digestOf(`${hours}`);
     mkdirSync(imageDirectory(directory, digest), { recursive: true });
     writeFileSync(join(imageDirectory(directory, digest), 'meta.json'), '{"config":{},"sizeBytes":1}');
@@ -101,7 +102,7 @@ test('earlier versions of a stored image are removed on an empty disk, unless th
   for (const hours of [26, 41, 42, 43]) await add(nameOf('blue/web', hours), hours);
   for (const hours of [27, 51, 52, 53, 54]) await add(`registry.test/web:${hours}`, hours);
   const before = [...(await readNames(directory)).keys()];
-  const events = [];
+  const events: string[] = [];
   const collector = new ImageCollector({
     directory,
     references: () => [nameOf('red/web', 28)],

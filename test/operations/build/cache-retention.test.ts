@@ -24,19 +24,20 @@ test('the cache keeps the last ten builds of each image, and loses nothing while
 }, async () => {
   const directory = scratchPath('gantry-test-retention-');
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const output = [];
+  const output: string[] = [];
   const common = {
     env: process.env,
     cacheDirectory: join(directory, 'cache'),
     context: join(directory, 'context'),
     signal: new AbortController().signal,
-    onOutput: (line) => output.push(line),
+    imageOf: () => Promise.reject(new Error('the Dockerfile has no base image')),
+    onOutput: (line: string) => output.push(line),
   };
-  const build = async (version, name = `web:abcdef${version}`) => {
+  const build = async (version: number, name = `web:abcdef${version}`) => {
     writeFiles(common.context, { Dockerfile, library: 'library', version: `${version}` });
     return buildLocally({ ...common, name }, await readBuildFiles(common));
   };
-  const cached = async (file) => {
+  const cached = async (file: string) => {
     const { stdout } = await execa('find', [common.cacheDirectory, '-type', 'f', '-name', file], {
       lines: true,
     });

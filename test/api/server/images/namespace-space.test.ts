@@ -87,7 +87,7 @@ it('a collection after the retention rule removes what finished uploads have lef
     join(linkPath('own.app', 'kept'), '../../../_uploads', id),
   );
   for (const upload of uploads) mkdirSync(join(upload, 'hashstates'), { recursive: true });
-  writeFileSync(join(uploads[1], 'startedat'), '');
+  writeFileSync(join(uploads[1]!, 'startedat'), '');
   for (const upload of uploads) utimesSync(upload, 0, 0);
   await collect({ only: ['own.app'] });
   expect(uploads.map(existsSync)).toEqual([false, true]);
