@@ -85,7 +85,7 @@ function compareImages(engines: string | undefined): void {
     output = [];
     const request = {
       ...runner,
-      name: 'test',
+      name: basename(context),
       context,
       buildArgs: { SERVER, ...args },
       secretFlags: ['id=key,env=KEY'],
