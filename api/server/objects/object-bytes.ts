@@ -48,7 +48,7 @@ export function encodeAtRevision(object: AnyObject, revision: Revision): Buffer 
 }
 
 /** Serializes an object into a buffer that may be kept for long, and so is not part of Node's buffer pool. */
-export function jsonBuffer(object: AnyObject): Buffer {
+export function jsonBuffer(object: object): Buffer {
   const json = JSON.stringify(object);
   const bytes = Buffer.allocUnsafeSlow(Buffer.byteLength(json));
   bytes.write(json);

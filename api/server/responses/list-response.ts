@@ -12,11 +12,29 @@ import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
 import type { AnyObject, ListMeta } from '../../meta/object-meta.ts';
 import { type ApiResponse, bytesResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
+import { jsonBuffer } from '../objects/object-bytes.ts';
 import { protobufMediaType } from '../protobuf/protobuf-body.ts';
 import { encodeList, encodeListItem } from '../protobuf/protobuf-encoder.ts';
 import { requiresProtobuf } from './negotiate.ts';
 import { bytesOf, type ResponseContext, representationOf, warningHeaders } from './object-response.ts';
-import { partialMetadata, rowOf, tableOf } from './table.ts';
+import { type Cell, cellsOf, partialMetadata, rowObject, tableOf, withAges } from './table.ts';
+
+/** One object in the form of a list. For a Table, `json` is the row without its cells, whose ages change with time. */
+export interface ListItem {
+  json: Buffer;
+  cells?: readonly Cell[];
+}
+
+export interface ItemCache {
+  /** Returns the result of `convert`, or of an earlier call for the same form and the same version of the object. */
+  get(formId: string, object: CachedObject, convert: (object: CachedObject) => ListItem): ListItem;
+}
+
+interface ListSource {
+  isStored?: boolean;
+  /** Only for a kind whose columns do not read the current time. */
+  kept?: ItemCache | undefined;
+}
 
 interface ListFormat {
   /** The list without items. Its last field is the empty array that will hold them. */
@@ -44,9 +62,9 @@ const listEnd = Buffer.from(']}\n');
 export function listResponse(
   context: ResponseContext,
   objects: Iterable<CachedObject>,
-  { isStored = false, ...listMeta }: ListMeta & { isStored?: boolean },
+  { isStored, kept, ...listMeta }: ListMeta & ListSource,
 ): ApiResponse {
-  const format = formatOf(context, listMeta, isStored);
+  const format = formatOf(context, listMeta, { isStored, kept });
   if (requiresProtobuf(context.request.headers['accept']))
     return bytesResponse(200, protobufChunks(format, objects), {
       ...warningHeaders(context),
@@ -57,7 +75,7 @@ export function listResponse(
   return bytesResponse(200, done ? value : streamed(value, chunks), warningHeaders(context));
 }
 
-function formatOf(context: ResponseContext, metadata: ListMeta, isStored: boolean): ListFormat {
+function formatOf(context: ResponseContext, metadata: ListMeta, { isStored, kept }: ListSource): ListFormat {
   const representation = representationOf(context);
   const { kind } = context.served;
   const shown = (object: CachedObject): CachedObject => (isStored ? object.inVersion(kind) : object);
@@ -68,12 +86,25 @@ function formatOf(context: ResponseContext, metadata: ListMeta, isStored: boolea
     stored.metadata.resourceVersion = String(object.viewRevision);
     return kind.view.show(stored);
   };
+  const formId = JSON.stringify(representation);
+  const itemOf = (object: CachedObject, convert: (object: CachedObject) => ListItem): ListItem =>
+    kept ? kept.get(formId, object, convert) : convert(object);
+  const serialize = kept ? jsonBuffer : jsonOf;
   switch (representation.type) {
     case 'table': {
       const options = { ...representation, nowMs: context.backend.clock.now(), listMeta: metadata };
+      const convert = (stored: CachedObject): ListItem => {
+        const object = parsed(stored);
+        return { cells: cellsOf(kind, object, options.nowMs), json: serialize(rowObject(object, options)) };
+      };
       return {
         empty: tableOf(context.served, [], options),
-        item: (object) => jsonOf(rowOf(kind, parsed(object), options)),
+        item(object) {
+          const { cells = [], json } = itemOf(object, convert);
+          const opening = `{"cells":${JSON.stringify(withAges(kind, cells, options.nowMs))}`;
+          const separator = options.includeObject === 'None' ? '' : ',';
+          return Buffer.concat([Buffer.from(opening + separator), json.subarray(brace.length)]);
+        },
       };
     }
     case 'metadata': {
@@ -85,13 +116,14 @@ function formatOf(context: ResponseContext, metadata: ListMeta, isStored: boolea
           metadata,
           items: [],
         },
-        item: (object) => jsonOf(partialMetadata(parsed(object), representation)),
+        item: (object) =>
+          itemOf(object, () => ({ json: serialize(partialMetadata(parsed(object), representation)) })).json,
       };
     }
     default:
       return {
         empty: { kind: listKindOf(kind), apiVersion: apiVersionOf(kind), metadata, items: [] },
-        item: (object) => bytesOf(shown(object), representation),
+        item: (object) => itemOf(object, () => ({ json: bytesOf(shown(object), representation) })).json,
         typedOpening: representation.isNormal
           ? Buffer.from(`{"apiVersion":"${apiVersionOf(kind)}","kind":"${kind.kind}",`)
           : undefined,

@@ -29,7 +29,7 @@ interface Table {
   rows: object[];
 }
 
-type Cell = string | number | boolean | null;
+export type Cell = string | number | boolean | null;
 
 export function tableOf({ kind }: ServedKind, objects: readonly AnyObject[], options: TableOptions): Table {
   const { version = 'v1', listMeta, withColumns = true } = options;
@@ -43,9 +43,9 @@ export function tableOf({ kind }: ServedKind, objects: readonly AnyObject[], opt
   };
 }
 
-export function rowOf({ columns }: ServedKind['kind'], object: AnyObject, options: TableOptions): object {
+function rowOf(kind: ServedKind['kind'], object: AnyObject, options: TableOptions): object {
   return {
-    cells: columns.map((column) => cellOf(column, object, options.nowMs)),
+    cells: withAges(kind, cellsOf(kind, object, options.nowMs), options.nowMs),
     ...rowObject(object, options),
   };
 }
@@ -60,12 +60,18 @@ function columnDefinition({ name, type, format, description, priority }: Column<
   };
 }
 
-function cellOf(column: Column<AnyObject>, object: AnyObject, nowMs: number): Cell {
-  const cell = column.cell(object, nowMs) ?? null;
-  return column.type === 'date' && typeof cell === 'string' ? humanDuration(nowMs - Date.parse(cell)) : cell;
+/** Returns the cells of a row, in which dates are still timestamps. */
+export function cellsOf({ columns }: ServedKind['kind'], object: AnyObject, nowMs: number): Cell[] {
+  return columns.map((column) => column.cell(object, nowMs) ?? null);
 }
 
-function rowObject(object: AnyObject, options: TableOptions): object {
+export function withAges({ columns }: ServedKind['kind'], cells: readonly Cell[], nowMs: number): Cell[] {
+  return cells.map((cell, at) =>
+    columns[at]?.type === 'date' && typeof cell === 'string' ? humanDuration(nowMs - Date.parse(cell)) : cell,
+  );
+}
+
+export function rowObject(object: AnyObject, options: TableOptions): object {
   if (options.includeObject === 'None') return {};
   if (options.includeObject === 'Metadata') return { object: partialMetadata(object, options) };
   const shown = options.hidesState ? withoutState(object) : object;

@@ -15,6 +15,7 @@ import { CachedObject } from '../objects/cached-object.ts';
 import { kindPrefix } from '../objects/keys.ts';
 import { listResponse } from '../responses/list-response.ts';
 import { ExpiredPage } from '../responses/status-response.ts';
+import { keptListItemsOf } from '../watch/kept-list-items.ts';
 import { pastObjects } from '../watch/past-objects.ts';
 import { type Selection, selectionOf, selects, selectsAll, selectsConverted } from '../watch/selection.ts';
 import { selected } from '../watch/selector-cache.ts';
@@ -53,7 +54,9 @@ export async function listObjects(call: Call): Promise<ApiResponse> {
   const { objects, ...page } = await readPage(call);
   const listMeta = listMetaOf(objects, page);
   if (call.served.kind.conversion) return listResponse(call, await converted(call, objects), listMeta);
-  return listResponse(call, objects, { ...listMeta, isStored: true });
+  const { kind } = call.served;
+  const kept = kind.view && keptListItemsOf(call.backend.cache.kind(kind));
+  return listResponse(call, objects, { ...listMeta, isStored: true, kept });
 }
 
 async function converted(call: Call, objects: readonly CachedObject[]): Promise<CachedObject[]> {
