@@ -30,6 +30,11 @@ const longestBatchMs = 60;
 /** The longest batching interval grows by this much per watcher, for large groups such as all agents. */
 const batchMsPerWatcher = 0.1;
 /**
+ * The shortest interval for the watches that all agents of a large cluster share, which are those with sparse bookmarks.
+ * A delivery costs up to 0.1 ms for each agent, however few events it has.
+ */
+const agentBatchMs = { perWatcher: 1, max: 500 };
+/**
  * A watch with sparse bookmarks gets one in every twelfth round of bookmarks, or sooner after this many events of its
  * kind. The cache keeps four times as many events, so the watch can still resume.
  */
@@ -190,11 +195,16 @@ export class WatchHub implements KindListener {
    */
   #paceNext(group: Group): void {
     const startMs = this.#clock.monotonicMs();
-    group.nextFlushMs = startMs + shortestBatchMs;
+    const agents = group.bookmarks === 'sparse' ? group.watchers.size : 0;
+    const shortestMs = Math.max(
+      shortestBatchMs,
+      Math.min(agentBatchMs.max, agentBatchMs.perWatcher * agents),
+    );
+    group.nextFlushMs = startMs + shortestMs;
     setImmediate(() => {
       const tookMs = this.#clock.monotonicMs() - startMs;
       const longestMs = Math.max(longestBatchMs, batchMsPerWatcher * group.watchers.size);
-      group.nextFlushMs = startMs + Math.min(longestMs, Math.max(shortestBatchMs, 2 * tookMs));
+      group.nextFlushMs = startMs + Math.max(shortestMs, Math.min(longestMs, 2 * tookMs));
     });
   }
 
