@@ -4,7 +4,7 @@
  * the stored object, so that the omission does not count as a change.
  */
 
-import { isJsonObject } from '../../../lib/json.ts';
+import { copyJson, isJsonObject } from '../../../lib/json.ts';
 import { absentMeans } from '../../kinds/shapes.ts';
 import type { JsonSchema } from './json-schema.ts';
 
@@ -28,7 +28,7 @@ export function keepEmptyFields(schema: JsonSchema, next: unknown, old: unknown)
       if (before === undefined || !Object.hasOwn(properties, name)) continue;
       const member = properties[name]!;
       if ((next[name] ?? undefined) !== undefined) keepEmptyFields(member, next[name], before);
-      else if (isAbsentWhenEmpty(member, before)) next[name] = before;
+      else if (isAbsentWhenEmpty(member, before)) next[name] = copyJson(before);
     }
   }
 }

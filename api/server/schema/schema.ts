@@ -31,6 +31,8 @@ export interface CompiledSchema {
    * fields.
    */
   validate(object: AnyObject): Cause[];
+  /** Returns true if these top-level fields are certainly valid. Otherwise `validate` must decide. */
+  hasValidFields(object: AnyObject, fields: readonly string[]): boolean;
   /** Returns up to 20 unknown fields, in the order they appear in the object. */
   unknownFields(object: AnyObject): UnknownField[];
   /** Drops unknown fields in place. */
@@ -55,6 +57,11 @@ export function compileSchema(schema: object, reading?: EmptyValueMode): Compile
       const validator = hasMoreNodesThan(object, maxNodesForAllErrors) ? firstError(json) : allErrors(json);
       return validator(object) ? [] : causesOf(validator.errors ?? []);
     },
+    hasValidFields: (object, fields) =>
+      fields.every((name) => {
+        const member = json.properties?.[name];
+        return member !== undefined && passesFastValidation(member, object[name]);
+      }),
     unknownFields: (object) => unknownFields(json, object),
     prune: (object) => pruneUnknownFields(json, object),
   };
