@@ -35,6 +35,7 @@ import type { WatchCache } from './watch/watch-cache.ts';
 import type { WatchHubs } from './watch/watch-hubs.ts';
 import type { AllocationRecords } from './writes/allocation-records.ts';
 import type { DisruptionGuard } from './writes/disruption-guard.ts';
+import type { LeaseGroups } from './writes/lease-groups.ts';
 import type { NamespaceTotals } from './writes/namespace-totals.ts';
 import type { ObjectStore } from './writes/object-store.ts';
 import type { QuotaGuard } from './writes/quota-guard.ts';
@@ -50,6 +51,7 @@ export interface Backend {
   /** The etcd endpoints, for maintenance requests. Unset if the store is not etcd. */
   etcd: EtcdEndpoints | undefined;
   writes: WriteStore;
+  leaseGroups: LeaseGroups;
   cache: WatchCache;
   allocations: AllocationRecords;
   disruptions: DisruptionGuard;

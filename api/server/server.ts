@@ -90,6 +90,7 @@ import { primaryServices, sharedStateOf } from './workers/primary-services.ts';
 import { WorkerPool, type WorkerSettings } from './workers/worker-pool.ts';
 import { AllocationRecords } from './writes/allocation-records.ts';
 import { DisruptionGuard } from './writes/disruption-guard.ts';
+import { LeaseGroups } from './writes/lease-groups.ts';
 import { NamespaceTotals } from './writes/namespace-totals.ts';
 import { ObjectStore } from './writes/object-store.ts';
 import { QuotaGuard } from './writes/quota-guard.ts';
@@ -374,6 +375,7 @@ function createBackend(options: ApiServerOptions): Backend {
     etcd: options.etcd,
     secretKeys,
     writes,
+    leaseGroups: new LeaseGroups(cache, clock),
     cache,
     hubs,
     turns: options.turns,

@@ -57,18 +57,16 @@ import { changeEndpoints } from './update-endpoints.ts';
 export type Proposal = (stored: AnyObject) => AnyObject;
 
 export async function updateObject(call: Call): Promise<ApiResponse> {
-  const body = objectBody(call);
-  checkNames(call, body);
+  const group = call.backend.leaseGroups.join(call.served.kind, call.user);
+  if (group) await group;
+  const nextBody = bodyForEachAttempt(call);
   const { kind, schema } = call.served;
   // For built-in kinds, an empty field and an omitted field mean the same. If the request omits a field that
   // is stored as empty, keep the stored value. Custom resources are excluded, because only their controller
   // knows what an omitted field means.
   const isCustom = kind.storageVersion !== undefined;
-  const { object } = await changeObject(call, (stored) => {
-    // This callback runs again if the update conflicts with another write. Each run modifies the request
-    // body, for example by filling in empty fields from the stored object. Work on a copy, so that a retry
-    // does not inherit values from an outdated stored object.
-    const proposed = copyJson(body);
+  const { object } = await replaceObject(call, (stored) => {
+    const proposed = nextBody();
     // `proposedOf` does this more precisely for the normal form.
     if (!isCustom && !(hasMessage(kind) && wantsNormalForm(call.request)))
       keepEmptyFields(schema.json, proposed, stored);
@@ -77,6 +75,19 @@ export async function updateObject(call: Call): Promise<ApiResponse> {
     return proposed;
   });
   return objectResponse(call, object);
+}
+
+/**
+ * Decodes the request's object, and returns a function that gives each attempt of the update its own copy. An attempt
+ * fills in fields from the stored object, which a retry must not inherit. Most updates need only one attempt.
+ */
+function bodyForEachAttempt(call: Call): () => AnyObject {
+  const body = objectBody(call);
+  checkNames(call, body);
+  // A write of a transaction has no bytes that could be decoded again.
+  if (call.request.json !== undefined) return () => copyJson(body);
+  const unused = [body];
+  return () => unused.pop() ?? objectBody({ ...call, warnings: [] });
 }
 
 /** Handles PUT namespaces/{name}/finalize. Its admission asks the watch cache whether the namespace is empty. */
@@ -113,11 +124,12 @@ export type Track = (call: Call, update: TrackedUpdate) => void;
  * Updates a stored object. The `propose` callback computes the new object, which must pass admission and
  * validation before it is stored. Throws ApiError NotFound, Conflict, Invalid or Forbidden.
  */
-export async function changeObject(
-  call: Call,
-  propose: Proposal,
-  track: Track = trackUpdate,
-): Promise<Changed> {
+export function changeObject(call: Call, propose: Proposal, track?: Track): Promise<Changed> {
+  return replaceObject(call, (stored) => propose(draftOf(stored)), track);
+}
+
+/** Like `changeObject`, but `propose` gets the stored object itself, and must not modify it or return a part of it. */
+async function replaceObject(call: Call, propose: Proposal, track: Track = trackUpdate): Promise<Changed> {
   let last: AnyObject | undefined;
   const changed = await storeChange(call, propose, (_call, update) => {
     track(call, update);
@@ -172,7 +184,7 @@ function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
   // reach a job, so that the autoscaler can start a job that is scaled to zero. The node may have no read
   // access to that job. The request has no body, so it cannot be used to probe the job's content.
   if (call.path.subresource !== 'demand') requireVisibleToNode(call, old);
-  const proposed = propose(draftOf(hidesState(call) ? withoutState(old) : old));
+  const proposed = propose(hidesState(call) ? withoutState(old) : old);
   keepHiddenState(call, proposed, old);
   const { uid, resourceVersion } = proposed.metadata;
   checkPreconditions(served.kind, old, { uid, resourceVersion });
