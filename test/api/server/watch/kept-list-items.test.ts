@@ -5,10 +5,12 @@ import { CachedObject } from '../../../../api/server/objects/cached-object.ts';
 import { KeptListItems } from '../../../../api/server/watch/kept-list-items.ts';
 import { KindCache } from '../../../../api/server/watch/kind-cache.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
-import { storedForm, TestServer, taskDraft, tasks } from '../test-server.ts';
+import { admin, storedForm, TestServer, taskDraft, tasks } from '../test-server.ts';
 
 const pods = '/api/v1/namespaces/default/pods';
 const as = (form: string) => ({ headers: { accept: `application/json;as=${form};v=v1;g=meta.k8s.io` } });
+/** Unlike a user, a component adds no entry to managedFields. */
+const component = { ...admin, name: 'system:gantry-controllers' };
 const forms = [
   ['', {}],
   ['', storedForm],
@@ -54,7 +56,7 @@ it('a repeated list converts no Pod in any form, also after a usage report', asy
     p99: amounts,
     peak: amounts,
   };
-  const reported = await server.mergePatch(`${tasks}/a/status`, { status: { usage } });
+  const reported = await server.mergePatch(`${tasks}/a/status`, { status: { usage } }, { user: component });
   expect(reported.body).toMatchObject({ status: { usage } });
   expect(await listAll()).toEqual({ lists, conversionsPerList: 0 });
 });

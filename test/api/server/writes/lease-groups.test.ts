@@ -40,8 +40,8 @@ it('a second of renewals in a large cluster takes five transactions', async () =
 it('a full group does not wait, and each of its renewals has its own outcome', async () => {
   const { nodes, renew } = await start(101);
   const refused = [renew('n0', { by: 'n1' }), renew('n1', { resourceVersion: '1' })];
-  const statuses = await Promise.all([...refused, ...nodes.slice(2, 100).map((name) => renew(name))]);
-  expect(statuses).toEqual([403, 409, ...Array(98).fill(200)]);
+  const statuses = await Promise.all([...refused, ...nodes.slice(2).map((name) => renew(name))]);
+  expect(statuses).toEqual([403, 409, ...Array(99).fill(200)]);
 });
 
 it('a renewal in a small cluster does not wait', async () => {
