@@ -24,12 +24,21 @@ export function bitsOf(message: string, field: string): 32 | 64 {
 
 /** An update may leave such an integer of a stored object as it is. */
 export function admitIntegerRanges({ served }: Call, object: AnyObject, old: AnyObject | undefined): void {
+  // A status write shares its spec with the stored object, whose values are never refused.
+  const written = old && object.spec === old.spec ? { ...object, spec: undefined } : object;
+  if (!hasLongInteger(written)) return;
   const message = messageNameOf(String(object.apiVersion), String(object.kind));
   if (message === undefined) return;
   const check = new RangeCheck(old);
-  // A status write shares its spec with the stored object, whose values are never refused.
-  check.message(message, old && object.spec === old.spec ? { ...object, spec: undefined } : object);
+  check.message(message, written);
   if (check.causes.length > 0) throw invalidError(served.kind, object.metadata.name, check.causes);
+}
+
+/** Few objects have a value beyond 32 bits, and this search is cheaper than following the fields' types. */
+function hasLongInteger(value: unknown): boolean {
+  if (typeof value === 'number') return value < -(2 ** 31) || value >= 2 ** 31;
+  if (typeof value !== 'object' || value === null) return markedValue(value) !== undefined;
+  return (Array.isArray(value) ? value : Object.values(value)).some(hasLongInteger);
 }
 
 class RangeCheck {
