@@ -11,11 +11,18 @@ import { kubeconfigOf, writeKubeconfig } from '../../client/access/kubeconfig-fi
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { type BenchCluster, ready } from './control-plane.ts';
+import { missingPrograms } from './missing-programs.ts';
 import { UsageError } from './usage-error.ts';
 
 export const kubernetesApiServer = 'kube-apiserver';
 export const kubernetesScheduler = 'kube-scheduler';
 export const kubernetesControllers = 'kube-controller-manager';
+
+export const missingKubernetesPrograms: string[] = missingPrograms(
+  kubernetesApiServer,
+  kubernetesScheduler,
+  kubernetesControllers,
+);
 
 const kubeconfigName = 'kubernetes.kubeconfig';
 /** Raises the client-side rate limits, which would otherwise set the pace. */
@@ -33,11 +40,21 @@ export async function checkKubernetesPrograms(): Promise<void> {
 export async function startKubernetes(
   cluster: BenchCluster,
 ): Promise<{ client: HttpClient; config: ClusterConfig }> {
-  const [apiPort = 0, schedulerPort = 0] = await freePorts(2);
+  const server = await startKubernetesApiServer(cluster);
+  await startKubernetesScheduler(cluster, server.config);
+  return server;
+}
+
+/** `name` distinguishes the processes of several API servers. */
+export async function startKubernetesApiServer(
+  cluster: BenchCluster,
+  name: string = kubernetesApiServer,
+): Promise<{ client: HttpClient; config: ClusterConfig }> {
+  const [apiPort = 0] = await freePorts(1);
   const pki = (file: string): string => join(cluster.pkiDirectory, file);
   const tokenKey = createPublicKey(await readFile(pki('sa.key')));
   await writeFile(pki('sa.pub'), tokenKey.export({ type: 'spki', format: 'pem' }));
-  cluster.startProgram(kubernetesApiServer, kubernetesApiServer, [
+  cluster.startProgram(name, kubernetesApiServer, [
     `--etcd-servers=${cluster.etcdUrls.join(',')}`,
     `--etcd-cafile=${pki('store/ca.crt')}`,
     `--etcd-certfile=${pki('store/member.crt')}`,
@@ -62,7 +79,12 @@ export async function startKubernetes(
   const config = { ...(await cluster.clusterConfig()), server: `https://127.0.0.1:${apiPort}` };
   const client = connect(config);
   await ready(client);
-  const kubeconfig = pki(kubeconfigName);
+  return { client, config };
+}
+
+export async function startKubernetesScheduler(cluster: BenchCluster, config: ClusterConfig): Promise<void> {
+  const [schedulerPort = 0] = await freePorts(1);
+  const kubeconfig = join(cluster.pkiDirectory, kubeconfigName);
   await writeKubeconfig(kubeconfig, kubeconfigOf('kubernetes', config));
   cluster.startProgram(kubernetesScheduler, kubernetesScheduler, [
     `--kubeconfig=${kubeconfig}`,
@@ -73,10 +95,9 @@ export async function startKubernetes(
     '--leader-elect=false',
     ...rateLimitFlags,
   ]);
-  return { client, config };
 }
 
-/** Starts kube-controller-manager with its default controllers. Call it after `startKubernetes`. */
+/** Starts kube-controller-manager with its default controllers. Call it after the scheduler has started. */
 export function startKubernetesControllers(cluster: BenchCluster): void {
   cluster.startProgram(kubernetesControllers, kubernetesControllers, [
     `--kubeconfig=${join(cluster.pkiDirectory, kubeconfigName)}`,
