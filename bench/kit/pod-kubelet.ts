@@ -34,10 +34,10 @@ export function podKubelet(endOf: PodEnd = endOfPod): ControllerDefinition {
         const ip = addressOf(++started);
         // Gantry does not take podIP from a Pod's status. It falls back to hostIP.
         const addresses = { podIP: ip, podIPs: [{ ip }], hostIP: ip, hostIPs: [{ ip }] };
-        await report({ ...statusOf(pod, 'Running', now), startTime: now, ...addresses });
+        await report({ ...podStatusOf(pod, 'Running', now), startTime: now, ...addresses });
       } else if (status.phase === 'Running') {
         const end = await endOf(pod);
-        if (end) await report(statusOf(pod, end, now));
+        if (end) await report(podStatusOf(pod, end, now));
       }
     });
 }
@@ -46,7 +46,7 @@ function addressOf(index: number): string {
   return `10.${64 + (index >> 16)}.${(index >> 8) & 255}.${index & 255}`;
 }
 
-function statusOf({ spec }: Pod, phase: Phase, now: string): object {
+export function podStatusOf({ spec }: Pod, phase: Phase, now: string): object {
   const ready = phase === 'Running';
   const exit = phase === 'Failed' ? { exitCode: 1, reason: 'Error' } : { exitCode: 0, reason: 'Completed' };
   const state = ready

@@ -55,6 +55,17 @@ export class AgentFleet {
     return reach('watches and leases on the first server', this.#wanted, () => this.#sum('acceptedByFirst'));
   }
 
+  /** Returns the seconds until every agent has received the EndpointSlice of this version, or a later one. */
+  receiveSlice(version: number): Promise<number> {
+    const versions = (): number[] =>
+      [...this.#reports.values()].flatMap(({ sliceVersions }) => sliceVersions);
+    return reach(
+      'agents with the latest slice',
+      versions().length,
+      () => versions().filter((each) => each >= version).length,
+    );
+  }
+
   /** Returns what the agents did since the previous call. */
   takeActivities(): Activity[] {
     return this.#activities.splice(0);

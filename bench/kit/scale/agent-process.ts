@@ -31,6 +31,7 @@ export interface Activity {
   probes: number;
   statuses: number;
   summaries: number;
+  sliceChanges: number;
   /** The durations of lease renewals. One that failed counts with the time until it did. */
   renewalsMs: number[];
 }
@@ -40,6 +41,8 @@ export interface Report {
   /** The number of watches and leases that a server has accepted so far, and that the first server has. */
   accepted: number;
   acceptedByFirst: number;
+  /** For each agent, the highest version of an EndpointSlice that it has received. */
+  sliceVersions: number[];
 }
 
 /** Limits the agents that start at once. Real agents would not share one thread for their TLS handshakes. */
@@ -58,6 +61,7 @@ const [{ nodes, servers, authority, ...settings }] = (await once(process, 'messa
 const activities: Activity[] = [];
 const accepted = new Set<string>();
 const acceptedByFirst = new Set<string>();
+const sliceVersions = nodes.map(() => 0);
 
 function activity(): Activity {
   const second = Math.floor(systemClock.now() / 1000);
@@ -70,6 +74,7 @@ function activity(): Activity {
       probes: 0,
       statuses: 0,
       summaries: 0,
+      sliceChanges: 0,
       renewalsMs: [],
     });
   return activities.at(-1)!;
@@ -150,7 +155,7 @@ for (const node of nodes) {
 
 setInterval(() => {
   const counts = { accepted: accepted.size, acceptedByFirst: acceptedByFirst.size };
-  process.send!({ activities: activities.splice(0), ...counts } satisfies Report);
+  process.send!({ activities: activities.splice(0), ...counts, sliceVersions } satisfies Report);
 }, 1000);
 
 await once(process, 'message');
@@ -159,7 +164,15 @@ for (const [at, { certPem, keyPem }] of pairs.entries()) {
   startAgent(
     nodes[at]!,
     { server: servers[at % servers.length]!, servers, namespace: 'default', ...identity },
-    { ...settings, openTransport: observed, endpoint: await openEndpoint() },
+    {
+      ...settings,
+      openTransport: observed,
+      endpoint: await openEndpoint(),
+      onSliceChange({ object }) {
+        activity().sliceChanges++;
+        sliceVersions[at] = Math.max(sliceVersions[at]!, Number(object.metadata.resourceVersion));
+      },
+    },
   );
   while (at + 1 - accepted.size / (settings.watches + 1) > connectingAtOnce) await sleep(systemClock, 5);
 }

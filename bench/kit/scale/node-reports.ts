@@ -1,6 +1,6 @@
 /** What a simulated agent reports besides its lease: its node's status, and its tasks' usage. */
 import { Node, Task } from '../../../api/kinds/resources.ts';
-import { timestamp } from '../../../api/meta/object-meta.ts';
+import { type KubeObject, timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
@@ -70,7 +70,7 @@ export function reportLoops({ client, name, port, tasks, usageGapMs }: Reporting
 }
 
 /** Returns the response to GET /stats/summary, with a real agent's fields for CPU and memory. */
-export function summaryOf(nodeName: string, tasks: readonly Task[]): string {
+export function summaryOf(nodeName: string, tasks: readonly KubeObject[]): string {
   const time = timestamp(systemClock.now());
   const used = {
     startTime: time,

@@ -5,29 +5,21 @@
 import { names } from '../../../api/kinds/names.ts';
 import { zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import { Deployment, type Job, Namespace, Node, Pod } from '../../../api/kinds/resources.ts';
-import { kindPrefix, registryPrefix } from '../../../api/server/objects/keys.ts';
+import { kindPrefix } from '../../../api/server/objects/keys.ts';
 import { openStore } from '../../../api/store/open-store.ts';
 import type { KeyValue, Operation } from '../../../api/store/store.ts';
 import type { Client, Draft, ObjectKey } from '../../../client/client.ts';
 import { templateHash } from '../../../controllers/workloads/job/task-template.ts';
 import { systemClock } from '../../../lib/clock.ts';
+import { groupBy } from '../../../lib/group-by.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { type BenchCluster, parallel } from '../control-plane.ts';
+import { parallel } from '../control-plane.ts';
+import { deploymentsOf, namespaceOf, nodesOf, nodesPerBlock, subnetOf } from './blocks.ts';
+import type { ControlPlane } from './control-planes.ts';
 import { progress, reach } from './progress.ts';
 import { startAgent } from './simulated-agent.ts';
 
-export const nodesPerBlock = 25;
-const deploymentsPerBlock = nodesPerBlock;
 const keysPerTransaction = 200;
-export const decidingParts = ['controllers', 'scheduler'];
-
-export function namespaceOf(block: number): string {
-  return `block-${String(block).padStart(4, '0')}`;
-}
-
-export function nodesOf(block: number): string[] {
-  return Array.from({ length: nodesPerBlock }, (_, at) => `${namespaceOf(block)}-node-${at}`);
-}
 
 export function deploymentOf(metadata: ObjectKey, replicas: number): Draft<Deployment> {
   const labels = { app: metadata.name };
@@ -38,23 +30,22 @@ export function deploymentOf(metadata: ObjectKey, replicas: number): Draft<Deplo
   return { metadata, spec: { replicas, selector: { matchLabels: labels }, template } };
 }
 
-/** Builds block 0 and returns the names of its Pods. Its leases last an hour, until other agents take over. */
-export async function buildFirstBlock(cell: BenchCluster, podsPerNode: number): Promise<string[]> {
-  const { client } = cell;
+/** Builds block 0 and returns its Pods by Deployment. Its leases last an hour, until other agents take over. */
+export async function buildFirstBlock(plane: ControlPlane, podsPerNode: number): Promise<Map<string, Pod[]>> {
+  const { system, cell, client, config, decidingParts } = plane;
   const namespace = namespaceOf(0);
-  for (const part of decidingParts) cell.startPart(part);
+  await plane.startDecidingParts();
   await client.create(Namespace, { metadata: { name: namespace } });
   await Promise.all(nodesOf(0).map((name, at) => createNode(client, name, `z${at % 3}`)));
-  const config = await cell.clusterConfig();
-  const stops = nodesOf(0).map((node) => startAgent(node, config, { leaseSeconds: 3600, watches: 1 }));
-  await parallel(deploymentsPerBlock, 8, (at) =>
-    client.create(Deployment, deploymentOf({ namespace, name: `web-${at}` }, podsPerNode)),
+  const stops = nodesOf(0).map((node) =>
+    startAgent(node, config, { system, leaseSeconds: 3600, watches: 1 }),
   );
+  await Promise.all(deploymentsOf(1).map((key) => client.create(Deployment, deploymentOf(key, podsPerNode))));
   await reach('running Pods in the first namespace', nodesPerBlock * podsPerNode, () =>
     availablePods(client),
   );
   await Promise.all([...stops.map((stop) => stop()), ...decidingParts.map((part) => cell.kill(part))]);
-  return (await client.list(Pod, { namespace })).items.map(({ metadata }) => metadata.name);
+  return groupBy((await client.list(Pod, { namespace })).items, ({ metadata }) => metadata.labels!['app']!);
 }
 
 export async function availablePods(client: Client): Promise<number> {
@@ -71,10 +62,10 @@ async function createNode(client: Client, name: string, zone: string): Promise<v
 }
 
 /** Copies block 0, without its Events, until there are `blocks`. */
-export async function copyFirstBlock(cell: BenchCluster, blocks: number): Promise<void> {
-  const store = await openStore(cell.storeUrl, { clock: systemClock, logger: silentLogger });
+export async function copyFirstBlock(plane: ControlPlane, blocks: number): Promise<void> {
+  const store = await openStore(plane.store.url, { clock: systemClock, logger: silentLogger });
   try {
-    const { items } = await store.list(registryPrefix);
+    const { items } = await store.list(plane.store.prefix);
     const entries = items.filter(({ key }) => key.includes(namespaceOf(0)) && !key.includes('/events/'));
     await parallel(blocks - 1, 2, async (index) => {
       const copies = copiesOf(entries, index + 1);
@@ -89,9 +80,11 @@ export async function copyFirstBlock(cell: BenchCluster, blocks: number): Promis
 
 function copiesOf(entries: readonly KeyValue[], block: number): Operation[] {
   const uidStart = block.toString(16).padStart(8, '0');
+  const subnets = new Map(nodesOf(0).map((node, at) => [subnetOf(node), subnetOf(nodesOf(block)[at]!)]));
   const renamed = (text: string): string =>
     text
       .replaceAll(namespaceOf(0), namespaceOf(block))
+      .replace(/10\.\d{3}\.\d{3}/g, (subnet) => subnets.get(subnet) ?? subnet)
       .replace(/\b[\da-f]{8}(?=(?:-[\da-f]{4}){4})/g, uidStart);
   // A job's template contains the UID of its ReplicaSet. With the old hash, the job would replace its tasks.
   const hashOf = (job: string): string => templateHash(JSON.parse(job) as Job);
@@ -104,6 +97,6 @@ function copiesOf(entries: readonly KeyValue[], block: number): Operation[] {
   return entries.map(({ key, value }) => ({
     type: 'put',
     key: copied(key),
-    value: Buffer.from(copied(String(value))),
+    value: Buffer.from(copied(value.toString('latin1')), 'latin1'),
   }));
 }

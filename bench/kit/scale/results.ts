@@ -45,6 +45,7 @@ export function trafficTable(phase: string, agents: readonly Activity[]): Table 
     probes: 'liveness probes',
     statuses: 'status writes of nodes and tasks',
     summaries: 'usage summaries served',
+    sliceChanges: 'EndpointSlice changes received',
   };
   const rows = Object.entries(titles).map(([field, title]) => {
     const bySecond = new Map<number, number>();

@@ -1,30 +1,37 @@
-/** Services whose endpoints the benchmark writes itself, because simulated Pods have no addresses. */
+/** Gives some Deployments a Service. The real controllers write the EndpointSlices, and every agent watches them. */
 import { EndpointSlice, Service } from '../../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import type { Client } from '../../../client/client.ts';
+import { parallel } from '../control-plane.ts';
+import { deploymentsOf } from './blocks.ts';
+import { reach } from './progress.ts';
 
-/** Every agent holds all Services and receives each change, and the agents share the benchmark's cores. */
-export const services = { count: 20, endpoints: 3, changeEveryMs: 10_000 };
-
-const keyOf = (index: number) => ({ namespace: 'default', name: `service-${index % services.count}` });
-const endpointsOf = (round: number): EndpointSlice['endpoints'] =>
-  Array.from({ length: services.endpoints }, (_, at) => ({
-    addresses: [`10.64.${round % 256}.${at + 1}`],
-    conditions: { ready: true },
-  }));
-
-export async function createServices(client: Client): Promise<void> {
-  for (let index = 0; index < services.count; index++) {
-    const [key, ports] = [keyOf(index), [{ port: 80 }]];
-    await client.create(Service, { metadata: key, spec: { ports } });
-    const metadata = { ...key, labels: { [serviceNameLabel]: key.name } };
-    await client.create(EndpointSlice, { metadata, addressType: 'IPv4', ports, endpoints: endpointsOf(0) });
-  }
+/** Spreads the Services evenly over the order of the churn, and waits for their endpoints. */
+export async function createServices(
+  client: Client,
+  { blocks, services, podsPerNode }: Record<'blocks' | 'services' | 'podsPerNode', number>,
+): Promise<void> {
+  const deployments = deploymentsOf(blocks);
+  await parallel(services, 8, (index) => {
+    const metadata = deployments[Math.floor((index * deployments.length) / services)]!;
+    return client.create(Service, {
+      metadata,
+      spec: { selector: { app: metadata.name }, ports: [{ port: 80 }] },
+    });
+  });
+  await reach('ready addresses of Services', services * podsPerNode, () => readyAddresses(client));
 }
 
-export function changeEndpoints(client: Client, round: number): Promise<unknown> {
-  return client.patch(EndpointSlice, keyOf(round), {
-    type: 'merge',
-    body: { endpoints: endpointsOf(round) },
-  });
+export async function readyAddresses(client: Client): Promise<number> {
+  const endpoints = (await serviceSlices(client)).flatMap((slice) => slice.endpoints ?? []);
+  const ready = endpoints.filter(({ conditions, targetRef }) => conditions?.ready && targetRef);
+  return new Set(ready.flatMap(({ addresses }) => addresses)).size;
+}
+
+export async function latestSliceVersion(client: Client): Promise<number> {
+  return Math.max(...(await serviceSlices(client)).map(({ metadata }) => Number(metadata.resourceVersion)));
+}
+
+async function serviceSlices(client: Client): Promise<EndpointSlice[]> {
+  return (await client.list(EndpointSlice, { labelSelector: serviceNameLabel })).items;
 }

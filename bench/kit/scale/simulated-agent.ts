@@ -10,27 +10,28 @@ import {
   PersistentVolume,
   type Resource,
   Service,
-  Task,
+  type Task,
 } from '../../../api/kinds/resources.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../../client/access/cluster-config.ts';
 import { knownServers } from '../../../client/access/known-servers.ts';
 import type { Client } from '../../../client/client.ts';
 import { connect } from '../../../client/http-client.ts';
-import { Informer } from '../../../client/informer.ts';
+import { type ChangeHandler, Informer } from '../../../client/informer.ts';
 import type { Scope } from '../../../client/reflector.ts';
 import { multiplexed } from '../../../client/transport/multiplexed-transport.ts';
-import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { NodeLease } from '../../../nodeagent/node/node-lease.ts';
-import { decideSimulated } from '../../../nodeagent/simulated/decide.ts';
+import type { SystemName } from './control-planes.ts';
 import { reportLoops, summaryOf } from './node-reports.ts';
+import { gantryTasks, kubernetesPods, type TaskKind, taskReporter } from './task-reports.ts';
 
 export interface AgentSettings {
+  system: SystemName;
   /** By default, the API servers choose the duration. */
   leaseSeconds?: number | undefined;
-  /** How many of a real agent's watches to open. The first is that of the node's tasks. */
+  /** How many of a real agent's watches to open. The first two are those of the node's tasks and of all slices. */
   watches: number;
 }
 
@@ -40,44 +41,45 @@ export interface AgentEndpoint {
   summary?: () => string;
 }
 
-function otherWatches(node: string): { resource: Resource<KubeObject>; scope?: Scope }[] {
+interface AgentOptions extends AgentSettings {
+  openTransport?: typeof multiplexed;
+  endpoint?: AgentEndpoint;
+  onSliceChange?: ChangeHandler<KubeObject>;
+}
+
+function otherWatches(node: string, system: SystemName): { resource: Resource<KubeObject>; scope?: Scope }[] {
+  // Kubernetes cannot select volumes by node. This watch stays empty in both systems.
+  const volumeField = system === 'Gantry' ? 'spec.nodeName' : 'metadata.name';
   return [
+    { resource: EndpointSlice },
     { resource: Node, scope: { fieldSelector: `metadata.name=${node}` } },
-    { resource: PersistentVolume, scope: { fieldSelector: `spec.nodeName=${node}` } },
+    { resource: PersistentVolume, scope: { fieldSelector: `${volumeField}=${node}` } },
     ...[nodeRanges, credentialsRecord].map(({ namespace, name }) => ({
       resource: ConfigMap,
       scope: { namespace, fieldSelector: `metadata.name=${name}` },
     })),
     { resource: Service },
-    { resource: EndpointSlice },
     { resource: NetworkPolicy },
   ];
 }
 
-export const agentWatches: number = 1 + otherWatches('').length;
+export const agentWatches: number = 1 + otherWatches('', 'Gantry').length;
 
 /** Returns a function that stops the agent. Its requests have the user agent `gantry-agent/<node>`. */
 export function startAgent(
   node: string,
   config: ClusterConfig,
-  {
-    openTransport = multiplexed,
-    endpoint,
-    ...settings
-  }: AgentSettings & { openTransport?: typeof multiplexed; endpoint?: AgentEndpoint },
+  { openTransport = multiplexed, endpoint, onSliceChange, system, ...settings }: AgentOptions,
 ): () => Promise<void> {
   const userAgent = `gantry-agent/${node}`;
   const client = connect(config, { userAgent, openTransport });
   const leaseClient = connect(config, { userAgent, openTransport, maxConnections: 1 });
-  const tasks = new Informer({
-    client,
-    resource: Task,
-    scope: { fieldSelector: `spec.nodeName=${node}` },
-    logger,
-  });
-  const step = (): Promise<void> => report(client, tasks.cache.list());
-  const reports = new Loop({ name: 'task-reports', step, intervalMs: 600_000, logger });
-  tasks.onChange(() => reports.wake());
+  const own = system === 'Gantry' ? followTasks(client, node, gantryTasks) : undefined;
+  const { tasks, reports } = own ?? followTasks(client, node, kubernetesPods);
+  const others = otherWatches(node, system)
+    .slice(0, settings.watches - 1)
+    .map((watch) => new Informer({ ...watch, client, logger, transform: withoutContent }));
+  if (onSliceChange) others[0]?.onChange(onSliceChange);
   const parts = [
     new NodeLease({
       client: leaseClient,
@@ -88,9 +90,7 @@ export function startAgent(
     }),
     tasks,
     reports,
-    ...otherWatches(node)
-      .slice(0, settings.watches - 1)
-      .map((watch) => new Informer({ ...watch, client, logger })),
+    ...others,
   ];
   if (endpoint) {
     endpoint.summary = () => summaryOf(node, tasks.cache.list());
@@ -100,7 +100,8 @@ export function startAgent(
         client,
         name: node,
         port: endpoint.port,
-        tasks: () => tasks.cache.list(),
+        // Kubernetes stores no usage in a Pod's status.
+        tasks: (): Task[] => own?.tasks.cache.list() ?? [],
         usageGapMs,
       }),
     );
@@ -113,14 +114,22 @@ export function startAgent(
   };
 }
 
-async function report(client: Client, tasks: readonly Task[]): Promise<void> {
-  for (const task of tasks) {
-    const step = decideSimulated(task, systemClock.now());
-    if (step.type === 'report') await client.updateStatus(Task, { ...task, status: step.status });
-    if (step.type === 'remove')
-      await client.delete(Task, task.metadata, {
-        gracePeriodSeconds: 0,
-        preconditions: { uid: task.metadata.uid },
-      });
-  }
+function followTasks<T extends KubeObject>(
+  client: Client,
+  node: string,
+  kind: TaskKind<T>,
+): { tasks: Informer<T>; reports: Loop } {
+  const scope = { fieldSelector: `spec.nodeName=${node}` };
+  const tasks = new Informer({ client, resource: kind.resource, scope, logger });
+  const report = taskReporter(client, node, kind);
+  const step = (): Promise<void> => report(tasks.cache.list());
+  const reports = new Loop({ name: 'task-reports', step, intervalMs: 600_000, logger });
+  tasks.onChange(() => reports.wake());
+  return { tasks, reports };
+}
+
+/** One heap could not hold every agent's copy of every slice. */
+function withoutContent({ apiVersion, kind, metadata }: KubeObject): KubeObject {
+  const { managedFields: _, ...rest } = metadata;
+  return { apiVersion, kind, metadata: rest };
 }

@@ -1,18 +1,18 @@
 /** The requests of a cluster's users: a steady churn of single objects, and lists of Pods. Times each call. */
 import { ConfigMap, Pod } from '../../../api/kinds/resources.ts';
+import type { ObjectKey } from '../../../client/client.ts';
 import type { HttpClient } from '../../../client/http-client.ts';
 import { collectionPath, withQuery } from '../../../client/resource-path.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { namespaceOf } from './population.ts';
+import { deploymentsOf, namespaceOf } from './blocks.ts';
 import { progress } from './progress.ts';
-import { changeEndpoints, services } from './services.ts';
 
 export interface UserLoadOptions {
   client: HttpClient;
   blocks: number;
-  /** The names of the Pods that each namespace has at first. */
-  pods: readonly string[];
+  /** The Pods of the first namespace, by Deployment. Those of the others have the same names. */
+  pods: ReadonlyMap<string, readonly Pod[]>;
   /** Pods deleted per second. Their ReplicaSets replace them. */
   churn: number;
 }
@@ -36,22 +36,22 @@ const clusterLists: Record<string, ListForm> = {
 
 export class UserLoad {
   readonly #options: UserLoadOptions;
+  readonly #deployments: Required<ObjectKey>[];
   #calls = new Map<string, CallStats>();
   #rounds = 0;
 
   constructor(options: UserLoadOptions) {
     this.#options = options;
+    this.#deployments = deploymentsOf(options.blocks);
   }
 
   /** Keeps up the churn during `work`, however slow the responses are. Returns the calls by name. */
   async during(work: () => Promise<unknown>): Promise<Map<string, CallStats>> {
-    const { client, churn, blocks } = this.#options;
+    const { churn, blocks } = this.#options;
     this.#calls = new Map();
     const started: Promise<unknown>[] = [];
     const listOne = (): Promise<void> => this.#list({ namespace: namespaceOf(this.#rounds % blocks) });
-    const changeOne = (): Promise<unknown> => changeEndpoints(client, this.#rounds);
     const timers = [
-      setInterval(() => started.push(this.#timed('PATCH EndpointSlice', changeOne)), services.changeEveryMs),
       setInterval(() => started.push(this.#churn(this.#rounds++)), 1000 / churn),
       setInterval(() => started.push(this.#timed('LIST Pods of a namespace', listOne)), 2000),
     ];
@@ -71,9 +71,12 @@ export class UserLoad {
   }
 
   async #churn(round: number): Promise<void> {
-    const { client, blocks, pods } = this.#options;
-    const namespace = namespaceOf(round % blocks);
-    const pod = { namespace, name: pods[Math.floor(round / blocks) % pods.length]! };
+    const { client, pods } = this.#options;
+    const { namespace, name } = this.#deployments[round % this.#deployments.length]!;
+    const next = pods.get(name)![Math.floor(round / this.#deployments.length)];
+    // The churn of a small cluster ends when every original Pod has been replaced.
+    if (!next) return;
+    const pod = { namespace, name: next.metadata.name };
     const body = { metadata: { annotations: { round: String(round) } } };
     await this.#timed('GET Pod', () => client.get(Pod, pod));
     await this.#timed('PATCH Pod', () => client.patch(Pod, pod, { type: 'strategic', body }));
