@@ -1,5 +1,6 @@
 /**
  * Runs the same Pods, Deployments and Jobs through Gantry as installed, and through Kubernetes' whole control plane.
+ * Each load runs twice on a new cluster: a cold round, and then a warm one.
  *
  *   npm run bench -- workloads [--pods 12000] [--deployments 1000] [--jobs 10000] [--nodes 1000] [--alone] [--requests]
  *
@@ -16,6 +17,7 @@ import {
   installedKubernetes,
   type RunningSystem,
 } from '../kit/installed-systems.ts';
+import { missingKubernetesPrograms } from '../kit/kubernetes-programs.ts';
 import { cpuSeconds, familyCpuSeconds } from '../kit/process-usage.ts';
 import { requestRate } from '../kit/raw-load.ts';
 import { isWrite, requestCounts } from '../kit/request-counts.ts';
@@ -23,7 +25,7 @@ import { runPods, untilIdle } from '../kit/sustained-pods.ts';
 import type { Table } from '../kit/table.ts';
 import { type Round, replicas, runDeployments, runJobs, startObserver } from '../kit/workload-lifecycles.ts';
 
-const warmUpShare = 0.25;
+const rounds = ['cold', 'warm'];
 const gets = { count: 10_000, pods: 3000 };
 
 interface Scenario {
@@ -37,6 +39,7 @@ interface Scenario {
 /** CPU time and requests are per Pod, Deployment or Job. */
 interface Figures {
   system: string;
+  round: string;
   cpuMs: number[];
   requests: Map<string, number>;
   seconds: number;
@@ -78,25 +81,37 @@ export async function run(args: string[]): Promise<Table[]> {
     },
   ].filter(({ count }) => count > 0);
   const tables: Table[] = [];
+  const isSkipped = !values.alone && missingKubernetesPrograms.length > 0;
+  if (isSkipped) console.error(`Kubernetes is skipped: cannot find ${missingKubernetesPrograms.join(', ')}`);
+  const systems = values.alone || isSkipped ? [installedGantry()] : [installedGantry(), installedKubernetes];
   for (const scenario of scenarios) {
-    const figures: Figures[] = [];
-    for (const { name, use } of values.alone ? [installedGantry()] : [installedGantry(), installedKubernetes])
-      figures.push(await use(size('nodes'), (system) => measure(name, system, scenario)));
-    tables.push(costTable(scenario, figures), ...(values.requests ? figures.map(requestTable) : []));
+    const all: Figures[] = [];
+    for (const { name, use } of systems)
+      await use(size('nodes'), async (system) => {
+        for (const round of rounds) all.push(await measure(system, scenario, { name, round }));
+      });
+    for (const round of rounds) {
+      const figures = all.filter((each) => each.round === round);
+      tables.push(costTable(scenario, round, figures), ...(values.requests ? figures.map(requestTable) : []));
+    }
   }
   return tables;
 }
 
-async function measure(name: string, system: RunningSystem, scenario: Scenario): Promise<Figures> {
+async function measure(
+  system: RunningSystem,
+  scenario: Scenario,
+  { name, round }: Record<'name' | 'round', string>,
+): Promise<Figures> {
   const { client, kubelet, config, pids } = system;
   const { title, count, podsForEach, lifecycle } = scenario;
   const cpuTimes = (): number[] => [familyCpuSeconds(pids[0]!), ...pids.slice(1).map(cpuSeconds)];
   const observer = lifecycle && (await startObserver(kubelet));
-  const load = async (round: Round): Promise<void> => {
-    await client.create(Namespace, { metadata: { name: round.namespace } });
-    await (observer ? lifecycle(observer, round) : runPods(system, round));
+  const load = async (work: Round): Promise<void> => {
+    await client.create(Namespace, { metadata: { name: work.namespace } });
+    await (observer ? lifecycle(observer, work) : runPods(system, work));
   };
-  const namespace = 'measured';
+  const namespace = round;
   const scheduled = new Set<string>();
   const events = new Informer({
     client,
@@ -107,10 +122,11 @@ async function measure(name: string, system: RunningSystem, scenario: Scenario):
   // Gantry trims the Events of deleted Pods, so those are counted as they arrive. Otherwise, a watch only adds load.
   if (name === 'Gantry' && lifecycle === runDeployments) events.start();
   try {
-    await load({ client, namespace: 'warm-up', count: Math.ceil(count * warmUpShare) });
+    // One workload goes first, so that the cold round does not wait for a component to start.
+    if (round === 'cold') await load({ client, namespace: 'first', count: 1 });
     await untilIdle(system);
     const before = { requests: await requestCounts(client), cpuSeconds: cpuTimes() };
-    console.error(`${name}, ${count} ${title}`);
+    console.error(`${name}, ${round}, ${count} ${title}`);
     const startMs = performance.now();
     await load({ client, namespace, count });
     const seconds = (performance.now() - startMs) / 1000;
@@ -122,6 +138,7 @@ async function measure(name: string, system: RunningSystem, scenario: Scenario):
     await events.start().whenSynced();
     const figures = {
       system: name,
+      round,
       cpuMs,
       requests,
       seconds,
@@ -142,13 +159,13 @@ async function measure(name: string, system: RunningSystem, scenario: Scenario):
   }
 }
 
-function costTable({ title, count, lifecycle }: Scenario, figures: readonly Figures[]): Table {
+function costTable({ title, count, lifecycle }: Scenario, round: string, figures: readonly Figures[]): Table {
   const row = (what: string, read: (figures: Figures) => number): (string | number)[] => {
     const [ours = 0, theirs] = figures.map(read);
     return theirs === undefined ? [what, ours] : [what, ours, theirs, `${(theirs / ours).toFixed(1)} ×`];
   };
   return {
-    title: `${count.toLocaleString('en-US')} ${title}`,
+    title: `${count.toLocaleString('en-US')} ${title} (${round} round)`,
     columns: ['', ...figures.map(({ system }) => system), ...(figures.length > 1 ? [''] : [])],
     rows: [
       row('CPU time for each, ms', ({ cpuMs }) => sum(cpuMs)),
@@ -164,7 +181,7 @@ function costTable({ title, count, lifecycle }: Scenario, figures: readonly Figu
       ['Pods without a Scheduled Event, %', ...figures.map(({ droppedEvents }) => 100 * droppedEvents)],
     ],
     notes: [
-      'One round after a warm-up round of a quarter of the size. Each operation of a transaction counts as a request.',
+      'The warm round follows the cold one on the same cluster. Each operation of a transaction counts as a request.',
       "The simulated kubelet's requests are counted, but not its own CPU time.",
     ],
   };
