@@ -222,8 +222,10 @@ export type Write =
     };
 
 export interface Client {
-  /** Returns the period over which the server wants interrupted watches to spread their reconnects. */
+  /** Returns the period over which the server wants the agents of a large cluster to spread their probes. */
   readonly spreadMs?: (() => number) | undefined;
+  /** Returns the period over which they resume interrupted watches. If it is 0, `spreadMs` applies. */
+  readonly reconnectMs?: (() => number) | undefined;
   get<T extends KubeObject>(resource: Resource<T>, key: ObjectKey, parameters?: GetParameters): Promise<T>;
   list<T extends KubeObject>(resource: Resource<T>, parameters?: ListParameters): Promise<ObjectList<T>>;
   /**

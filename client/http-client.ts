@@ -46,7 +46,7 @@ import { RetryAfterTransport } from './transport/retry-after-transport.ts';
 import type { Transport, TransportAnswer, TransportHead } from './transport/transport.ts';
 import { linesOf, parseWatchLine } from './transport/watch-stream.ts';
 
-export interface HttpClientOptions extends Pick<Client, 'spreadMs'> {
+export interface HttpClientOptions extends Pick<Client, 'spreadMs' | 'reconnectMs'> {
   transport: Transport;
   /** The User-Agent header. The part before "/" is the default field manager. */
   userAgent?: string;
@@ -79,6 +79,7 @@ export function connect(
   return new HttpClient({
     ...options,
     spreadMs: () => knownServers(config).spreadMs,
+    reconnectMs: () => knownServers(config).reconnectMs,
     transport: new RetryAfterTransport(
       options.groupsWrites ? new GroupingTransport(transport, options.clock) : transport,
       options.clock ?? systemClock,
@@ -88,12 +89,14 @@ export function connect(
 
 export class HttpClient implements Client {
   readonly spreadMs: Client['spreadMs'];
+  readonly reconnectMs: Client['reconnectMs'];
   readonly #transport: Transport;
   readonly #userAgent: string;
   readonly #onWarning: ((text: string) => void) | undefined;
 
-  constructor({ transport, userAgent = 'gantry', onWarning, spreadMs }: HttpClientOptions) {
+  constructor({ transport, userAgent = 'gantry', onWarning, spreadMs, reconnectMs }: HttpClientOptions) {
     this.spreadMs = spreadMs;
+    this.reconnectMs = reconnectMs;
     this.#transport = transport;
     this.#userAgent = userAgent;
     this.#onWarning = onWarning;

@@ -24,6 +24,7 @@ import { stderrLogger } from '../lib/stderr-logger.ts';
 import { Watchdog } from '../lib/watchdog.ts';
 import type { Client, ListParameters } from './client.ts';
 import { listAllPages } from './list-pages.ts';
+import { reconnectDelayMs, reconnectPeriodMs } from './reconnect-delay.ts';
 
 /** Restricts a list or watch by namespace, label selector or field selector. */
 export type Scope = Pick<ListParameters, 'namespace' | 'labelSelector' | 'fieldSelector'>;
@@ -76,7 +77,6 @@ const slowFailureMs = 2_000;
 const slowBackoff: Backoff = { baseMs: 250, maxMs: 15_000 };
 /** The server sends sparse bookmarks every two minutes. */
 const sparseStallMs = 200_000;
-const reconnectShares = new WeakMap<Client, number>();
 
 export class Reflector<T extends KubeObject> {
   state: ReflectorState = 'init';
@@ -100,6 +100,10 @@ export class Reflector<T extends KubeObject> {
    * to 0 when the server sends data.
    */
   #slowFailures = 0;
+  /** Whether the last list or watch ended in a way that suggests that its server is gone. */
+  #isInterrupted = false;
+  /** Whether the reflector has waited to reconnect, and every attempt since then has failed. */
+  #hasWaited = false;
 
   constructor(options: ReflectorOptions<T>) {
     const { clock = systemClock, random = systemRandom, logger = stderrLogger } = options;
@@ -132,6 +136,9 @@ export class Reflector<T extends KubeObject> {
   }
 
   async #listAndWatch(signal: AbortSignal): Promise<number> {
+    const delayMs = this.#isInterrupted ? this.#reconnectDelayMs() : 0;
+    if (delayMs > 0) await sleep(this.#clock, delayMs, signal);
+    signal.throwIfAborted();
     const startMs = this.#clock.monotonicMs();
     try {
       if (this.#version === undefined) await this.#list(signal);
@@ -141,8 +148,7 @@ export class Reflector<T extends KubeObject> {
       if (this.#clock.monotonicMs() - Math.max(startMs, this.#versionMs) >= slowFailureMs)
         await sleep(this.#clock, backoffMs(slowBackoff, ++this.#slowFailures, this.#random), signal);
       // After Expired, skip the delay: the watch was resuming, so it has just waited.
-      const delayMs = hasReason(error, 'Expired') ? 0 : this.#reconnectDelayMs();
-      if (delayMs > 0) await sleep(this.#clock, delayMs, signal);
+      this.#isInterrupted = !hasReason(error, 'Expired');
       throw error;
     } finally {
       this.state = 'backoff';
@@ -163,6 +169,7 @@ export class Reflector<T extends KubeObject> {
   #moveTo(version: string | undefined): void {
     this.#version = version;
     this.#slowFailures = 0;
+    this.#hasWaited = false;
     this.#versionMs = this.#clock.monotonicMs();
   }
 
@@ -199,28 +206,17 @@ export class Reflector<T extends KubeObject> {
       connection.release();
     }
     const livedMs = this.#clock.monotonicMs() - startMs;
-    // Add jitter, so that clients do not all reconnect at once. A watch that ends early suggests that its server
-    // is gone, and with it the watches of many other clients.
-    const isInterrupted = livedMs < timeoutSeconds * 1000 - healthyMs;
-    return (
-      (livedMs < healthyMs ? 500 : 0) +
-      this.#random.next() * 500 +
-      (isInterrupted ? this.#reconnectDelayMs() : 0)
-    );
+    this.#isInterrupted = livedMs < timeoutSeconds * 1000 - healthyMs;
+    this.#hasWaited = false;
+    if (this.#isInterrupted && reconnectPeriodMs(this.#options.client) > 0) return 0;
+    // Add jitter, so that clients do not all reconnect at once.
+    return (livedMs < healthyMs ? 500 : 0) + this.#random.next() * 500;
   }
 
-  /**
-   * Returns how long an agent of a large cluster waits before it reconnects. All watches of a client get the same
-   * delay, because they share a connection. The first tenth of the period is left to the leaders' renewals, and the last
-   * tenth to opening the watches.
-   */
   #reconnectDelayMs(): number {
-    const { client } = this.#options;
-    const spreadMs = client.spreadMs?.() ?? 0;
-    if (spreadMs === 0) return 0;
-    const share = reconnectShares.get(client) ?? (1 + 8 * this.#random.next()) / 10;
-    reconnectShares.set(client, share);
-    return share * spreadMs;
+    const isRetry = this.#hasWaited;
+    this.#hasWaited = true;
+    return reconnectDelayMs(this.#options.client, { clock: this.#clock, random: this.#random, isRetry });
   }
 
   async #receive(signal: AbortSignal, watchdog: Watchdog, timeoutSeconds: number): Promise<void> {

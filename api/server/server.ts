@@ -14,7 +14,7 @@ import { type Random, systemRandom } from '../../lib/random.ts';
 import type { WorkTracer } from '../../lib/work-tracer.ts';
 import type { AnyKind } from '../kinds/define-kind.ts';
 import { names } from '../kinds/names.ts';
-import { formatSpread, spreadHeader } from '../kinds/nodes/agent-spread.ts';
+import { formatReconnect, formatSpread, reconnectHeader, spreadHeader } from '../kinds/nodes/agent-spread.ts';
 import { formatLeaseSeconds, leaseHeader } from '../kinds/nodes/lease-duration.ts';
 import { formatUsageGap, usageHeader } from '../kinds/nodes/usage-pace.ts';
 import { serversHeader } from '../kinds/services/servers-header.ts';
@@ -329,7 +329,9 @@ function setPaceHeaders({ certificate }: ApiRequest, response: ApiResponse, cach
   ];
   if (usageGap) response.headers[usageHeader] = usageGap;
   if (leaseSeconds) response.headers[leaseHeader] = leaseSeconds;
-  if (spread) response.headers[spreadHeader] = spread;
+  if (!spread) return;
+  response.headers[spreadHeader] = spread;
+  response.headers[reconnectHeader] = formatReconnect(nodes);
 }
 
 /**

@@ -22,6 +22,8 @@ export function knownServers(config: ClusterConfig): KnownServers {
 export class KnownServers {
   /** The latest value of the servers' `spreadHeader`. It is 0 except for the agents of a large cluster. */
   spreadMs = 0;
+  /** The latest value of the servers' `reconnectHeader`, or 0. */
+  reconnectMs = 0;
   /** The mean time between two of an agent's usage reports, or 0 for no limit. */
   usageGapMs = 0;
   /** The latest value of the servers' `leaseHeader`. */

@@ -7,12 +7,11 @@
  */
 
 import { Readable } from 'node:stream';
-import { parseSpread, spreadHeader } from '../../api/kinds/nodes/agent-spread.ts';
+import { parseSpread, reconnectHeader, spreadHeader } from '../../api/kinds/nodes/agent-spread.ts';
 import { leaseHeader, parseLeaseSeconds } from '../../api/kinds/nodes/lease-duration.ts';
 import { parseUsageGap, usageHeader } from '../../api/kinds/nodes/usage-pace.ts';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
 import { readAll } from '../../lib/read-all.ts';
 import { type KnownServers, knownServers } from '../access/known-servers.ts';
@@ -37,7 +36,6 @@ export class FailoverTransport implements Transport {
   readonly #probeTimeout: ProbeTimeout;
   readonly #servers: KnownServers;
   readonly #links = new Map<string, ServerLink>();
-  readonly #opening = new KeyedQueue();
 
   constructor(options: FailoverOptions) {
     this.#options = options;
@@ -53,16 +51,7 @@ export class FailoverTransport implements Transport {
     return this.#withFailover(request, (link, sent) => link.request(sent));
   }
 
-  /**
-   * An agent of a large cluster opens one watch at a time. The server's speed then sets the pace, and lease
-   * renewals do not queue behind thousands of watches (design 0091).
-   */
   stream(request: TransportRequest): Promise<TransportStream> {
-    if (this.#servers.spreadMs === 0 || !/[?&]watch=true/.test(request.path)) return this.#stream(request);
-    return this.#opening.run('watch', () => this.#stream(request));
-  }
-
-  #stream(request: TransportRequest): Promise<TransportStream> {
     return this.#withFailover(
       request,
       (link, sent) => link.stream(sent),
@@ -92,6 +81,7 @@ export class FailoverTransport implements Transport {
         if (!isAble) this.#servers.leave(server);
         if (isAble || !mayRepeat || server === servers.at(-1)) {
           this.#servers.spreadMs = parseSpread(answer.headers[spreadHeader]);
+          this.#servers.reconnectMs = parseSpread(answer.headers[reconnectHeader]);
           this.#servers.leaseSeconds = parseLeaseSeconds(answer.headers[leaseHeader]);
           this.#servers.usageGapMs = parseUsageGap(answer.headers[usageHeader]);
           await this.#servers.learn(answer.headers[serversHeader]);

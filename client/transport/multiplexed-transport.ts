@@ -1,16 +1,24 @@
 /**
- * The transport of Gantry's own components. The lists and watches of their informers share one HTTP/2 connection,
- * instead of needing a TLS handshake each (design 0091). Other requests use HTTP/1.1, and so do all requests
- * through a proxy or to a server of an earlier release.
+ * The transport of Gantry's own components (design 0091). The lists and watches of their informers open one HTTP/2
+ * connection. While it is open, their other requests use it too, and those of one event loop turn share a socket write.
+ * Otherwise requests use HTTP/1.1, as do large bodies and all requests through a proxy.
+ *
+ * Invariant: a client that only renews a lease keeps an HTTP/1.1 connection of its own, which no list can delay.
  */
+import type { OutgoingHttpHeaders } from 'node:http2';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
-import { readAll } from '../../lib/read-all.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
 import { Connector } from '../access/connector.ts';
-import { Http2Connection, type ReadType, type TlsOptions } from './http2-connection.ts';
+import { type CallType, type Http2Call, Http2Connection, type TlsOptions } from './http2-connection.ts';
 import { defaultDeadlineMs, HttpsTransport, type HttpsTransportOptions } from './https-transport.ts';
-import type { Transport, TransportAnswer, TransportRequest, TransportStream } from './transport.ts';
+import type {
+  Transport,
+  TransportAnswer,
+  TransportHead,
+  TransportRequest,
+  TransportStream,
+} from './transport.ts';
 
 /** How long the client uses only HTTP/1.1 after a server has refused HTTP/2. The server may be upgraded meanwhile. */
 const refusalMs = 60_000;
@@ -50,13 +58,17 @@ class MultiplexedTransport implements Transport {
 
   request(request: TransportRequest): Promise<TransportAnswer> {
     if (request.path === '/livez') return this.#probe(request);
-    const isPage = request.method === 'GET' && /[?&]limit=/.test(request.path);
-    return isPage ? this.#buffered(request, 'page') : this.#http1.request(request);
+    const isRead = request.method === 'GET' || request.method === 'HEAD';
+    if (isRead && /[?&]limit=/.test(request.path)) return this.#buffered(request, 'page');
+    return this.#current?.isUsable
+      ? this.#buffered(request, isRead ? 'read' : 'write')
+      : this.#http1.request(request);
   }
 
   async stream(request: TransportRequest): Promise<TransportStream> {
     const isWatch = request.method === 'GET' && /[?&]watch=true/.test(request.path);
-    return (isWatch && (await this.#get(request, 'watch'))) || this.#http1.stream(request);
+    const response = isWatch && (await this.#send(request, 'watch', (over, call) => over.stream(call)));
+    return response || this.#http1.stream(request);
   }
 
   close(): void {
@@ -72,31 +84,48 @@ class MultiplexedTransport implements Transport {
     return this.#buffered(request, 'probe').catch(() => this.#http1.request(request));
   }
 
-  async #buffered(request: TransportRequest, type: ReadType): Promise<TransportAnswer> {
-    const response = await this.#get(request, type);
-    if (!response) return this.#http1.request(request);
-    return { status: response.status, headers: response.headers, body: await readAll(response.chunks) };
+  async #buffered(request: TransportRequest, type: CallType): Promise<TransportAnswer> {
+    return (
+      (await this.#send(request, type, (over, call) => over.request(call))) ?? this.#http1.request(request)
+    );
   }
 
   /** Resolves to undefined if the request must use HTTP/1.1. */
-  async #get(request: TransportRequest, type: ReadType): Promise<TransportStream | undefined> {
+  async #send<Response extends TransportHead>(
+    request: TransportRequest,
+    type: CallType,
+    send: (over: Http2Connection, call: Http2Call) => Promise<Response | undefined>,
+  ): Promise<Response | undefined> {
     if (this.#clock.monotonicMs() < this.#refusedUntilMs) return undefined;
     const { agent: _, headers: identity, ...tls } = await this.#connector.options();
-    const { signal, deadlineMs = this.#deadlineMs } = request;
+    const { method, body, signal, deadlineMs = this.#deadlineMs } = request;
     if (signal?.aborted) throw new ApiError('Timeout', 'the request was canceled');
     const path = this.#base.pathname.replace(/\/$/, '') + request.path;
-    const headers = { ...request.headers, ...identity };
-    const connection = type === 'probe' ? this.#latest.get(this.#base.href) : this.#connection(tls);
+    const headers: OutgoingHttpHeaders = {
+      ':method': method,
+      ':path': path,
+      ...request.headers,
+      ...identity,
+    };
+    const bodyBytes = Buffer.byteLength(body ?? '');
+    if (body !== undefined) headers['content-length'] = bodyBytes;
+    const connection = this.#connectionFor(type, tls, bodyBytes);
     if (!connection?.isUsable) return undefined;
-    const response = await connection.get({ path, headers, signal, deadlineMs, type });
-    if (!response) this.#refusedUntilMs = this.#clock.monotonicMs() + refusalMs;
+    const response = await send(connection, { headers, body, signal, deadlineMs, type });
+    if (!response && connection.isRefused) this.#refusedUntilMs = this.#clock.monotonicMs() + refusalMs;
     if (response?.status === 401) this.#connector.refused();
     return response;
   }
 
-  #connection(tls: TlsOptions): Http2Connection {
+  #connectionFor(type: CallType, tls: TlsOptions, bodyBytes: number): Http2Connection | undefined {
+    if (type === 'probe') return this.#latest.get(this.#base.href);
     // A renewed certificate has another TLS context, and needs another connection.
-    if (this.#current?.isUsable && this.#current.secureContext === tls.secureContext) return this.#current;
+    const current = this.#current?.secureContext === tls.secureContext ? this.#current : undefined;
+    if (type === 'read' || type === 'write') return current?.accepts(bodyBytes) ? current : undefined;
+    return current?.isUsable ? current : this.#connect(tls);
+  }
+
+  #connect(tls: TlsOptions): Http2Connection {
     this.#current?.close();
     const connection = new Http2Connection(this.#base, tls, this.#clock);
     this.#connections.add(connection);

@@ -151,7 +151,10 @@ async function writeOverHttp1(
 }
 
 async function overHttp2(session: ClientHttp2Session, path: string, body?: Buffer[]): Promise<Response> {
-  const stream = session.request({ ':method': body ? 'PUT' : 'GET', ':path': path }, { endStream: !body });
+  const stream = session.request(
+    { ':method': body ? 'PUT' : 'GET', ':path': path, 'content-type': 'application/json' },
+    { endStream: !body },
+  );
   for (const piece of body ?? []) stream.write(piece);
   const [[headers], received] = await Promise.all([
     once(stream.end(), 'response'),
@@ -161,7 +164,7 @@ async function overHttp2(session: ClientHttp2Session, path: string, body?: Buffe
   return { status: headers[':status'], body: received };
 }
 
-/** Reads all objects at once over one HTTP/2 connection, between writes, which HTTP/2 must refuse one by one. */
+/** Reads all objects at once over one HTTP/2 connection, and first replaces some of them. */
 async function readOverHttp2(endpoint: Endpoint, seed: number, texts: Map<string, string>): Promise<void> {
   const random = seededRandom(seed);
   const socket = connect(endpoint, 'h2', seed);
@@ -173,8 +176,10 @@ async function readOverHttp2(endpoint: Endpoint, seed: number, texts: Map<string
     await Promise.all(
       [...texts].map(async ([name, text]) => {
         const path = `${configMaps}/${name}`;
-        if (random.next() < 0.2)
-          expect((await overHttp2(session, path, split(Buffer.from(text), random))).status).toBe(405);
+        if (random.next() < 0.5) {
+          const body = split(Buffer.from(JSON.stringify({ metadata: { name }, data: { text } })), random);
+          expectText(await overHttp2(session, path, body), { status: 200, text }, name);
+        }
         expectText(await overHttp2(session, path), { status: 200, text }, name);
       }),
     );

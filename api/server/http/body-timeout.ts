@@ -1,5 +1,6 @@
 /** Disconnects a client that sends its request body too slowly. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerHttp2Stream } from 'node:http2';
 import type { Clock } from '../../../lib/clock.ts';
 import { DroppedConnection } from '../../meta/dropped-connection.ts';
 
@@ -21,9 +22,7 @@ export function limitBodyTime(
     }
     if (response.socket && !response.headersSent)
       socket.write('HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n');
-    socket.destroy(
-      new DroppedConnection('body_timeout', `the request body did not arrive within ${limitMs / 1000} s`),
-    );
+    socket.destroy(bodyTimeout(limitMs));
   };
   let timer = clock.after(limitMs, check);
   // Stop the timer once the response is sent. If the body is still incomplete, the server closes the connection.
@@ -33,4 +32,19 @@ export function limitBodyTime(
 /** Lets the body take any time, as long as some data arrives within each `limitMs`. Image layers need this. */
 export function allowSlowBody(request: IncomingMessage): void {
   slowBodies.add(request);
+}
+
+/** Resets only the slow request's stream, because other requests share its connection. */
+export function limitHttp2BodyTime(
+  stream: ServerHttp2Stream,
+  { clock, limitMs }: { clock: Clock; limitMs: number },
+): void {
+  const timer = clock.after(limitMs, () => {
+    if (!stream.state.remoteClose) stream.destroy(bodyTimeout(limitMs));
+  });
+  stream.once('close', () => timer.cancel());
+}
+
+function bodyTimeout(limitMs: number): DroppedConnection {
+  return new DroppedConnection('body_timeout', `the request body did not arrive within ${limitMs / 1000} s`);
 }

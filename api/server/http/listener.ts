@@ -9,7 +9,6 @@ import { type AddressInfo, Server as NetServer, type Socket } from 'node:net';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { parseFromStreams } from '../../../lib/http-backpressure.ts';
-import { ApiError } from '../../meta/api-error.ts';
 import type { Validity } from '../../meta/certificates/certificate.ts';
 import {
   type ClientCertificate,
@@ -18,13 +17,14 @@ import {
 } from '../../meta/certificates/client-connections.ts';
 import { invalidCredentials, responseFailed, shuttingDown } from '../../meta/dropped-connection.ts';
 import { groupNames } from '../user.ts';
+import { bodyTooLarge, bufferedBody, incompleteBody, joined, noBody } from './body-chunks.ts';
 import { allowSlowBody, limitBodyTime } from './body-timeout.ts';
 import { SharedChunks } from './chunked-coding.ts';
 import { clientCertificateProblem, peerValidity } from './client-certificate.ts';
 import { ConnectionTable } from './connection-table.ts';
 import { maxBodyBytes } from './decode-body.ts';
 import type { DropLog } from './drop-log.ts';
-import { Http2Reads } from './http2-reads.ts';
+import { Http2Sessions } from './http2-sessions.ts';
 import { type ApiRequest, type ApiResponse, clientAddress } from './request.ts';
 import { inGroups } from './request-groups.ts';
 import { ResponseWriter } from './response-writer.ts';
@@ -115,11 +115,11 @@ export async function listen(
   const sockets = new Set<TLSSocket>();
   const streams = new UpgradeHandler(handle, clock, options.streams);
   const connections = new ClientConnections(options.tls.clientCa);
-  const { readMs } = options.clientTimeouts ?? defaultClientTimeouts;
-  const http2 = new Http2Reads({ handle, isAllowed: isProtected, clock, drops, readMs, idleMs });
   let { port } = options;
   let toShed = 0;
   const isShed = (): boolean => toShed > 0 && toShed-- > 0;
+  const timeouts = { ...(options.clientTimeouts ?? defaultClientTimeouts), idleMs };
+  const http2 = new Http2Sessions({ handle, isAllowed: isProtected, isShed, clock, drops, ...timeouts });
   try {
     for (const [at, host] of options.addresses.entries()) {
       const server = createServer({ handle, http2, isShed }, clock, options);
@@ -200,7 +200,7 @@ async function drain(
     servers,
     sockets,
     http2,
-  }: { servers: readonly Server[]; sockets: ReadonlySet<TLSSocket>; http2: Http2Reads },
+  }: { servers: readonly Server[]; sockets: ReadonlySet<TLSSocket>; http2: Http2Sessions },
   clock: Clock,
 ): Promise<void> {
   // Closing destroys connections whose response has ended, so first let such a response reach its socket.
@@ -222,7 +222,7 @@ function isProtected(certificate: ClientCertificate | undefined): boolean {
 }
 
 function createServer(
-  { handle, http2, isShed }: { handle: Handle; http2: Http2Reads; isShed: () => boolean },
+  { handle, http2, isShed }: { handle: Handle; http2: Http2Sessions; isShed: () => boolean },
   clock: Clock,
   { tls, onClient, clientTimeouts = defaultClientTimeouts }: ListenOptions,
 ): Server {
@@ -307,8 +307,6 @@ async function responseFor(
   return answer;
 }
 
-const noBody = Buffer.alloc(0);
-
 function hasBody({ headers }: IncomingMessage): boolean {
   return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0;
 }
@@ -324,9 +322,7 @@ function bodyOf(raw: IncomingMessage): Promise<Buffer> {
     const chunks: Buffer[] = [];
     let bytes = 0;
     const refuseIfOver = (length: number): void => {
-      if (length <= maxBodyBytes) return;
-      const limit = `limit is ${maxBodyBytes} bytes`;
-      reject(new ApiError('RequestEntityTooLarge', `Request entity too large: ${limit}`));
+      if (length > maxBodyBytes) reject(bodyTooLarge());
     };
     refuseIfOver(Number(raw.headers['content-length'] ?? 0));
     raw.on('data', (chunk: Buffer) => {
@@ -337,21 +333,6 @@ function bodyOf(raw: IncomingMessage): Promise<Buffer> {
     raw.once('end', () => resolve(joined(chunks)));
     raw.once('error', () => reject(incompleteBody()));
   });
-}
-
-/** Returns a body that has already arrived. From Node.js 26 on, each `read()` returns only one of its chunks. */
-function bufferedBody(raw: IncomingMessage): Buffer {
-  const chunks: Buffer[] = [];
-  for (let chunk = raw.read(); chunk !== null; chunk = raw.read()) chunks.push(chunk);
-  return joined(chunks);
-}
-
-function joined(chunks: readonly Buffer[]): Buffer {
-  return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
-}
-
-function incompleteBody(): ApiError {
-  return new ApiError('BadRequest', 'the connection failed before the whole request body was received');
 }
 
 /**

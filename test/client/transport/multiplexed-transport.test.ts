@@ -1,8 +1,8 @@
 // @module-tag ci
-/** Lists and watches over one HTTP/2 connection, against the real listener. A TCP relay counts and breaks connections. */
+/** Requests and watches over one HTTP/2 connection, against the real listener. A TCP relay counts and breaks connections. */
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { connect as connectHttp2 } from 'node:http2';
+import { connect as connectHttp2, constants, createSecureServer, type ServerHttp2Stream } from 'node:http2';
 import { createServer as createHttpsServer } from 'node:https';
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -33,9 +33,11 @@ const tenant = await issue('tenant', 'team-b');
 
 async function relayTo(port: number) {
   const sockets: Socket[] = [];
+  let reads = 0;
   const relay = createServer((near) => {
     const far = createConnection({ host, port });
     for (const socket of [near, far]) sockets.push(socket.on('error', () => near.destroy()));
+    near.on('data', () => reads++);
     near.pipe(far).pipe(near);
   });
   await once(relay.listen(0, host), 'listening');
@@ -59,6 +61,7 @@ async function relayTo(port: number) {
     configOf,
     clock,
     cut,
+    reads: () => reads,
     connections: () => sockets.length / 2,
     freeze() {
       for (const socket of sockets) socket.unpipe();
@@ -245,6 +248,7 @@ it.each([
   const client = clientOf(identity);
   await expect(list(client)).rejects.toMatchObject({ reason: 'Forbidden' });
   await expect(watch(client)).rejects.toMatchObject({ reason: 'Forbidden' });
+  await expect(write(client, 'a')).rejects.toMatchObject({ reason: 'Forbidden' });
   expect(connections()).toBe(expected);
 });
 
@@ -277,15 +281,133 @@ it('a client that offers both protocols gets HTTP/1.1', async () => {
   socket.destroy();
 });
 
-it('the server refuses writes over HTTP/2', async () => {
-  const { server, clientOf } = await start();
-  const session = connectHttp2(server, { ca, ...admin });
-  const request = session.request({
-    ':method': 'DELETE',
-    ':path': '/api/v1/namespaces/default/configmaps/first',
+const write = (client: HttpClient, name: string, signal?: AbortSignal) =>
+  client.create(ConfigMap, { metadata: { namespace, name } }, { signal });
+const writeMany = (client: HttpClient, prefix: string) =>
+  Promise.all(Array.from({ length: 20 }, (_, at) => write(client, `${prefix}-${at}`)));
+
+it("one turn's writes arrive together, on the connection of the watches", async () => {
+  const { clientOf, connections, reads } = await start();
+  const client = clientOf();
+  await watch(client);
+  await client.get(ConfigMap, { namespace, name: 'first' });
+  const before = reads();
+  await writeMany(client, 'a');
+  expect(reads() - before).toBe(1);
+  await expect(
+    client.delete(ConfigMap, { namespace, name: 'first' }, { preconditions: { uid: 'other' } }),
+  ).rejects.toMatchObject({ reason: 'Conflict' });
+  expect([(await list(client)).items.length, connections()]).toEqual([21, 1]);
+});
+
+it('a large body takes another connection', async () => {
+  const { clientOf, connections } = await start();
+  const client = clientOf();
+  await list(client);
+  await client.create(ConfigMap, { metadata: { name: 'large' }, data: { text: 'x'.repeat(300_000) } });
+  expect(connections()).toBe(2);
+});
+
+it("a dead connection of the watches does not delay a lease's client", async () => {
+  const { configOf, freeze } = await start();
+  const config = configOf();
+  const client = connect(config, { openTransport: multiplexed });
+  const leaseClient = connect(config, { openTransport: multiplexed, maxConnections: 1 });
+  onTestFinished(() => client.close());
+  onTestFinished(() => leaseClient.close());
+  await watch(client);
+  freeze();
+  expect((await write(leaseClient, 'lease')).metadata.name).toBe('lease');
+});
+
+it('the retry of a write that was given up avoids the silent connection', async () => {
+  const { clientOf, clock, freeze } = await start();
+  const client = clientOf();
+  await watch(client);
+  freeze();
+  const late = new AbortController();
+  const failure = write(client, 'a', late.signal).catch((error) => error);
+  await clock.advance(2000);
+  late.abort();
+  expect(await failure).toMatchObject({ reason: 'Timeout' });
+  await write(client, 'a');
+});
+
+it('each write happens once while the server sends GOAWAY, and watches continue', async () => {
+  const { clientOf, listener, connections } = await start();
+  const client = clientOf();
+  const next = await watch(client);
+  const writes: Promise<unknown>[] = [];
+  listener.shed();
+  for (let turn = 0; turn < 50; turn++) {
+    writes.push(write(client, `a-${turn}`));
+    await new Promise(setImmediate);
+  }
+  await Promise.all(writes);
+  expect(connections()).toBeGreaterThan(1);
+  expect(await next()).toBe('a-0');
+  await list(client);
+  listener.shed();
+  await writeMany(client, 'b');
+  expect((await list(client)).items).toHaveLength(71);
+});
+
+/** Starts a server that answers lists and HTTP/1.1, and leaves other requests to `fail`. */
+async function faultyServer(fail: (stream: ServerHttp2Stream) => void, initialWindowSize = 1 << 20) {
+  const versions: number[] = [];
+  const options = { ...admin, allowHTTP1: true, settings: { initialWindowSize } };
+  const server = createSecureServer(options, ({ url, httpVersionMajor, stream }, response) => {
+    const isList = url.includes('limit=');
+    if (!isList) versions.push(httpVersionMajor);
+    if (isList || httpVersionMajor === 1) response.end('{"items":[]}');
+    else fail(stream);
   });
-  const [headers] = await once(request, 'response');
-  session.destroy();
-  expect(headers[':status']).toBe(405);
-  expect((await list(clientOf())).items).toHaveLength(1);
+  await once(server.listen(0, host), 'listening');
+  onTestFinished(() => void server.close());
+  const relay = await relayTo((server.address() as AddressInfo).port);
+  const client = relay.clientOf(admin, { servers: [] });
+  await list(client);
+  return { client, versions, cut: relay.cut };
+}
+
+it.each<[string, (stream: ServerHttp2Stream) => void]>([
+  ['REFUSED_STREAM', (stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)],
+  ['a GOAWAY that excludes it', (stream) => stream.session!.goaway(0, 1)],
+])('a write is sent again after %s', async (_fault, fail) => {
+  const { client, versions } = await faultyServer(fail);
+  await write(client, 'a');
+  expect(versions).toEqual([2, 1]);
+});
+
+it.each<[string, (stream: ServerHttp2Stream, cut: () => void) => void]>([
+  ['a reset', (stream) => stream.destroy(new Error('failed'))],
+  ['a reset without an error', (stream) => stream.close()],
+  ['a GOAWAY that includes it', (stream) => stream.session!.destroy()],
+  ['the death of the server', (_stream, cut) => cut()],
+  [
+    'half a response',
+    (stream, cut) => {
+      stream.respond();
+      stream.write('{', () => stream.session!.ping(cut));
+    },
+  ],
+])('a write is not sent again after %s', async (_fault, fail) => {
+  const { client, versions, cut } = await faultyServer((stream): void => fail(stream, cut));
+  await expect(write(client, 'a')).rejects.toMatchObject({
+    reason: 'Timeout',
+    message: expect.stringContaining('may have taken effect'),
+  });
+  expect(versions).toEqual([2]);
+});
+
+it('a read is sent again if its connection breaks', async () => {
+  const { client, versions, cut } = await faultyServer((): void => cut());
+  await client.get(ConfigMap, { namespace, name: 'a' });
+  expect(versions).toEqual([2, 1]);
+});
+
+it('a release that serves only GET over HTTP/2 gets writes over HTTP/1.1', async () => {
+  const { client, versions } = await faultyServer((stream) => stream.close(), 65_535);
+  await write(client, 'a');
+  expect(versions).toEqual([1]);
 });

@@ -5,7 +5,12 @@
  */
 
 import { expect, test } from 'vitest';
-import { formatSpread, spreadHeader } from '../../../api/kinds/nodes/agent-spread.ts';
+import {
+  formatReconnect,
+  formatSpread,
+  reconnectHeader,
+  spreadHeader,
+} from '../../../api/kinds/nodes/agent-spread.ts';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { knownServers } from '../../../client/access/known-servers.ts';
@@ -29,6 +34,9 @@ const unavailable = () => new ApiError('ServiceUnavailable', 'the connection end
 class SimulatedServer {
   handshakeMs = 1;
   isFrozen = false;
+  isDown = false;
+  /** The times at which requests for watches arrived. */
+  watchStartsMs: number[] = [];
   requests = 0;
   headers: Record<string, string | undefined> = {};
   /** The number of connection attempts. */
@@ -52,6 +60,7 @@ class SimulatedServer {
   open(): Transport {
     let idle = 0;
     const acquire = async ({ signal }: TransportRequest): Promise<void> => {
+      if (this.isDown) throw unavailable();
       const isKept = idle > 0;
       if (isKept) idle--;
       const waitMs = isKept ? this.#queueMs : this.#accept();
@@ -66,6 +75,7 @@ class SimulatedServer {
         return { ...head, headers: this.headers, body: emptyList };
       },
       stream: async (request) => {
+        this.watchStartsMs.push(this.#clock.monotonicMs());
         await acquire(request);
         return { ...head, headers: this.headers, chunks: this.#watch(request) };
       },
@@ -115,11 +125,13 @@ async function cluster({
   watchesEach,
   nodes = 0,
   known = 3,
+  isEarlierRelease = false,
 }: {
   clients: number;
   watchesEach: number;
   nodes?: number;
   known?: number;
+  isEarlierRelease?: boolean;
 }) {
   const clock = new VirtualClock();
   const random = seededRandom(1);
@@ -129,7 +141,12 @@ async function cluster({
     SimulatedServer,
     SimulatedServer,
   ];
-  for (const server of servers) server.headers = { [spreadHeader]: formatSpread(nodes) };
+  const spread = formatSpread(nodes);
+  for (const server of servers)
+    server.headers = {
+      [spreadHeader]: spread,
+      [reconnectHeader]: isEarlierRelease ? undefined : spread && formatReconnect(nodes),
+    };
   const sink = { replace: () => {}, apply: () => {} };
   const reflectors = Array.from({ length: clients }).flatMap(() => {
     const config = { server: 'https://a.test', servers: urls.slice(0, known), namespace: 'default' };
@@ -139,7 +156,11 @@ async function cluster({
       config,
       openTransport: ({ server = '' }) => servers[urls.indexOf(server)]!.open(),
     });
-    const client = new HttpClient({ transport, spreadMs: () => knownServers(config).spreadMs });
+    const client = new HttpClient({
+      transport,
+      spreadMs: () => knownServers(config).spreadMs,
+      reconnectMs: () => knownServers(config).reconnectMs,
+    });
     return Array.from(
       { length: watchesEach },
       () => new Reflector({ client, resource: ConfigMap, sink, clock, random, logger }),
@@ -181,7 +202,12 @@ test('watches of a frozen server resume on another within five seconds', async (
 });
 
 test('the agents of a large cluster resume their watches gradually, without a probe or a relist', async () => {
-  const { clock, servers, total, stop } = await cluster({ clients: 5, watchesEach: 8, nodes: 5000 });
+  const { clock, servers, total, stop } = await cluster({
+    clients: 5,
+    watchesEach: 8,
+    nodes: 5000,
+    isEarlierRelease: true,
+  });
   const watching = (): number => total(({ watches }) => watches.size);
   await clock.advance(20_000);
   servers[0].restart();
@@ -211,20 +237,49 @@ test('the agents of a large cluster keep their place in a long queue of handshak
   await stop();
 });
 
-test('an agent of a large cluster opens one watch at a time', async () => {
-  const { clock, servers, stop } = await cluster({ clients: 1, watchesEach: 8, nodes: 101 });
-  const [server] = servers;
-  const before = server.connections;
-  server.handshakeMs = 1500;
-  server.restart();
-  let mostWaiting = 0;
-  for (let step = 0; step < 80; step++) {
-    await clock.advance(250);
-    mostWaiting = Math.max(mostWaiting, server.connections - before - server.watches.size);
-  }
-  expect(server.watches.size).toBe(8);
-  // The second connection is that of the probes.
-  expect(mostWaiting).toBeLessThanOrEqual(2);
+test.each([
+  ['a bookmark', 15_000],
+  ['no data', 1_000],
+])('an agent resumes eight watches that got %s in one round trip', async (_data, livedMs) => {
+  const { clock, servers, stop } = await cluster({ clients: 1, watchesEach: 8, nodes: 1000 });
+  await clock.advance(livedMs);
+  servers[1].handshakeMs = 100;
+  servers[0].isDown = true;
+  servers[0].restart();
+  await clock.advance(11_000);
+  expect(servers[1].watches.size).toBe(8);
+  expect(new Set(servers[1].watchStartsMs.map(Math.round)).size).toBe(1);
+  await stop();
+});
+
+test.each([
+  [1000, 10_000],
+  [5000, 30_000],
+])('with %i nodes, agents spread their failover over %i ms, and send no probes', async (nodes, periodMs) => {
+  const { clock, servers, total, stop } = await cluster({ clients: 20, watchesEach: 2, nodes });
+  await clock.advance(15_000);
+  servers[0].isDown = true;
+  servers[0].restart();
+  await clock.advance(periodMs / 10);
+  expect(servers[1].watches.size).toBe(0);
+  await clock.advance(periodMs * 0.4);
+  expect(servers[1].watches.size).toBeLessThan(30);
+  await clock.advance(periodMs / 2);
+  expect(servers[1].watches.size).toBe(40);
+  await clock.advance(60_000);
+  expect(total(({ requests }) => requests)).toBe(40);
+  await stop();
+});
+
+test('a failed attempt to resume does not repeat the whole delay', async () => {
+  const { clock, servers, stop } = await cluster({ clients: 20, watchesEach: 2, nodes: 5000, known: 1 });
+  await clock.advance(15_000);
+  servers[0].isDown = true;
+  servers[0].restart();
+  await clock.advance(28_000);
+  servers[0].isDown = false;
+  await clock.advance(12_000);
+  expect(servers[0].watches.size).toBe(40);
   await stop();
 });
 

@@ -52,3 +52,14 @@ it.each([
   }
   expect(nowMs - groupMs).toBe(expected);
 });
+
+it('a lease renewal overtakes a backlog of watches, which start 200 at a time', async () => {
+  const { server, served } = listener();
+  for (let at = 0; at < 500; at++) server.emit('request', { url: '/pods?watch=true' });
+  await nextTurn();
+  server.emit('request', { url: '/lease' });
+  await nextTurn();
+  expect([served.indexOf('/lease'), served.length]).toEqual([200, 401]);
+  await nextTurn();
+  expect(served).toHaveLength(501);
+});

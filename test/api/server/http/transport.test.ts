@@ -5,6 +5,7 @@ import { connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { maxBodyBytes } from '../../../../api/server/http/decode-body.ts';
 import { DropLog } from '../../../../api/server/http/drop-log.ts';
 import { type ClientTimeouts, listen } from '../../../../api/server/http/listener.ts';
 import type { ApiResponse } from '../../../../api/server/http/request.ts';
@@ -46,6 +47,60 @@ it('bodies of every size arrive whole, however they are split, and the metric co
   await eventuallyPasses(async () =>
     expect(await dropped()).toEqual(['apiserver_dropped_connections_total{reason="protocol"} 1']),
   );
+});
+
+describe('a request body over HTTP/2', () => {
+  async function start(headers: object) {
+    const outcomes: Promise<unknown>[] = [];
+    const listener = await listen(
+      async (request): Promise<ApiResponse> => {
+        outcomes.push(
+          request.receiveBody!().then(
+            () => request.body.length,
+            ({ reason }) => reason,
+          ),
+        );
+        await outcomes[0];
+        return { status: 200, headers: {}, body: Buffer.from('ok') };
+      },
+      {
+        clock: systemClock,
+        drops: new DropLog({ logger: silentLogger, clock: new VirtualClock(), count() {} }),
+      },
+      listenOptions(),
+    );
+    const socket = connect({
+      host: '127.0.0.1',
+      port: listener.port,
+      ...credentials(),
+      ALPNProtocols: ['h2'],
+    });
+    const session = connectHttp2('https://a', { createConnection: () => socket }).on('error', () => {});
+    onTestFinished(() => {
+      socket.destroy();
+      return listener.close();
+    });
+    const stream = session.request({ ':method': 'PUT', ...headers }).on('error', () => {});
+    await eventuallyPasses(() => expect(outcomes).toHaveLength(1));
+    return { socket, session, stream, outcome: outcomes[0] };
+  }
+
+  it.each([
+    [maxBodyBytes, {}, maxBodyBytes],
+    [maxBodyBytes + 1, {}, 'RequestEntityTooLarge'],
+    [maxBodyBytes + 1, { 'content-length': maxBodyBytes + 1 }, 'RequestEntityTooLarge'],
+  ])('of %i bytes with the headers %j results in %s', async (bytes, headers, expected) => {
+    const { stream, outcome } = await start(headers);
+    await once(stream.end(Buffer.alloc(bytes)).resume(), 'close');
+    expect(await outcome).toBe(expected);
+  });
+
+  it.each(['stream', 'session', 'socket'] as const)('is refused if its %s ends early', async (part) => {
+    const sent = await start({ 'content-length': 9 });
+    await new Promise((resolve) => sent.stream.write('1', resolve));
+    sent[part].destroy();
+    expect(await sent.outcome).toBe('BadRequest');
+  });
 });
 
 describe('the log of dropped connections', () => {
@@ -114,6 +169,15 @@ describe('the log of dropped connections', () => {
     await Promise.all(streams.map((stream) => once(stream, 'response')));
     listener.connections.closeWhere(() => true);
     await expectDrop({ reason: 'credentials' });
+  });
+
+  it('has an HTTP/2 request whose body is late, while its connection stays open', async () => {
+    const { open, expectDrop } = await start({ requestMs: 50 });
+    const session = connectHttp2('https://a', { createConnection: () => open({ ALPNProtocols: ['h2'] }) });
+    session.on('error', () => {});
+    await once(session.request({ ':method': 'PUT' }), 'error');
+    await expectDrop({ reason: 'body_timeout' });
+    await once(session.request().resume(), 'end');
   });
 
   it('omits connections that the client ends', async () => {

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { names } from '../../../../api/kinds/names.ts';
-import { spreadHeader } from '../../../../api/kinds/nodes/agent-spread.ts';
+import { reconnectHeader, spreadHeader } from '../../../../api/kinds/nodes/agent-spread.ts';
 import { leaseHeader } from '../../../../api/kinds/nodes/lease-duration.ts';
 import { usageHeader } from '../../../../api/kinds/nodes/usage-pace.ts';
 import { CachedObject, encodeWrite } from '../../../../api/server/objects/cached-object.ts';
@@ -98,6 +98,7 @@ it('the server sends the reconnect period and the lease duration only to agents,
   for (let at = 101; at < 1300; at++) await server.post('/api/v1/nodes', { metadata: { name: `n${at}` } });
   await server.get('/api/v1/nodes?limit=1');
   expect(await spreadFor('system:nodes', leaseHeader)).toBe('41');
+  expect(await spreadFor('system:nodes', reconnectHeader)).toBe('11500');
   expect(await spreadFor('system:nodes', usageHeader)).toBe('52000');
 });
 

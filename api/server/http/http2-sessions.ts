@@ -1,5 +1,5 @@
 /**
- * Serves GET requests over HTTP/2, so that all watches of a node or component share one connection (design 0091).
+ * Serves HTTP/2, so that the watches and requests of a node or component share one connection (design 0091).
  *
  * Invariant: the server parses no HTTP/2 frame before it has accepted the client's certificate.
  */
@@ -10,8 +10,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { Server, TLSSocket } from 'node:tls';
-import type { Clock } from '../../../lib/clock.ts';
-import { ApiError } from '../../meta/api-error.ts';
+import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { type ClientCertificate, certificateOf } from '../../meta/certificates/client-connections.ts';
 import {
   DroppedConnection,
@@ -19,45 +18,61 @@ import {
   responseFailed,
   shuttingDown,
 } from '../../meta/dropped-connection.ts';
+import { limitHttp2BodyTime } from './body-timeout.ts';
 import type { DropLog } from './drop-log.ts';
-import { type ApiRequest, type ApiResponse, clientAddress, jsonResponse } from './request.ts';
+import { type Http2Peer, Http2Request } from './http2-request.ts';
+import { type ApiRequest, type ApiResponse, clientAddress } from './request.ts';
+import { inGroups } from './request-groups.ts';
 import { drained } from './response-writer.ts';
 
-export interface Http2ReadsOptions {
+export interface Http2SessionsOptions {
   handle: (request: ApiRequest) => Promise<ApiResponse>;
   isAllowed: (certificate: ClientCertificate) => boolean;
+  /** Returns whether the client of a request should move to another process afterwards (design 0123). */
+  isShed: () => boolean;
   clock: Clock;
   drops: DropLog;
+  /** How long a client may take to send a request body. */
+  requestMs: number;
   /** How long a client may stop reading a response. */
   readMs: number;
   /** How long a connection stays open without traffic. */
   idleMs: number;
 }
 
-type Peer = Pick<ApiRequest, 'certificate' | 'remoteAddress' | 'disconnect'>;
+type Serve = (request: Http2Request, stream: ServerHttp2Stream) => void;
 
 const sessionOptions = {
-  // Allow many streams, because the controllers watch every kind, custom ones included, on one connection.
-  settings: { maxConcurrentStreams: 10_000, maxHeaderListSize: 16 * 1024 },
+  settings: {
+    // Allow many streams, because the controllers watch every kind, custom ones included, on one connection.
+    maxConcurrentStreams: 10_000,
+    maxHeaderListSize: 16 * 1024,
+    // Clients write over HTTP/2 only if this exceeds the default, which releases that serve only GET have.
+    initialWindowSize: 256 * 1024,
+  },
   // In megabytes. Unsent responses count, so with the default of 10, a few lists would make new requests fail.
   maxSessionMemory: 1000,
 };
-const noBody = Buffer.alloc(0);
+/** The flow-control window for all request bodies of a connection. */
+const connectionWindowBytes = 4 * 1024 * 1024;
 
-export class Http2Reads {
-  readonly #options: Http2ReadsOptions;
+export class Http2Sessions {
+  readonly #options: Http2SessionsOptions;
   readonly #sessions = new Set<ServerHttp2Session>();
   #isClosed = false;
 
-  constructor(options: Http2ReadsOptions) {
+  constructor(options: Http2SessionsOptions) {
     this.#options = options;
   }
 
   /** Takes over the connections that negotiate HTTP/2. Call it before adding `secureConnection` listeners. */
   attach(server: Server): void {
+    const serve: Serve = inGroups(server, systemClock, (request, stream) => {
+      this.#answer(request, stream).catch((error: unknown) => stream.destroy(responseFailed(error)));
+    });
     const http1 = server.listeners('secureConnection');
     server.removeAllListeners('secureConnection').on('secureConnection', (socket) => {
-      if (socket.alpnProtocol === 'h2') this.#accept(socket);
+      if (socket.alpnProtocol === 'h2') this.#accept(socket, serve);
       else for (const listener of http1) listener.call(server, socket);
     });
   }
@@ -68,7 +83,7 @@ export class Http2Reads {
     for (const session of this.#sessions) session.close();
   }
 
-  #accept(socket: TLSSocket): void {
+  #accept(socket: TLSSocket, serve: Serve): void {
     const certificate = certificateOf(socket);
     if (this.#isClosed || !certificate || !this.#options.isAllowed(certificate)) {
       const refusal = this.#isClosed
@@ -81,8 +96,9 @@ export class Http2Reads {
     const disconnect = (): void => void socket.destroy(invalidCredentials());
     const close = (): void => void socket.destroy();
     const report = this.#options.drops.reporter(socket);
-    const peer: Peer = { certificate, remoteAddress: clientAddress(socket), disconnect };
+    const peer: Http2Peer = { certificate, remoteAddress: clientAddress(socket), disconnect };
     const session = performServerHandshake(socket, sessionOptions);
+    session.setLocalWindowSize(connectionWindowBytes);
     this.#sessions.add(session);
     socket.once('close', () => this.#sessions.delete(session));
     // Destroy the socket, or a closed session would wait for the client's side to close, which a frozen client
@@ -91,36 +107,28 @@ export class Http2Reads {
     session.on('error', report).on('error', close);
     session.setTimeout(this.#options.idleMs, () => session.close());
     session.on('stream', (stream, headers) => {
-      const request = requestOf(stream, headers as ApiRequest['headers'], peer);
       stream.on('error', report);
-      this.#answer(stream, request).catch((error: unknown) => stream.destroy(responseFailed(error)));
+      serve(new Http2Request(stream, headers as ApiRequest['headers'], peer), stream);
     });
   }
 
-  async #answer(stream: ServerHttp2Stream, request: ApiRequest): Promise<void> {
-    const isRead = request.method === 'GET' && stream.endAfterHeaders;
-    const { status, headers, body } = isRead ? await this.#options.handle(request) : onlyReads();
+  async #answer(request: Http2Request, stream: ServerHttp2Stream): Promise<void> {
+    const { handle, isShed, requestMs } = this.#options;
+    if (stream.closed) return void stream.destroy();
+    if (request.method !== 'GET' && !stream.session?.closed && isShed()) stream.session?.close();
+    if (!request.hasArrived) limitHttp2BodyTime(stream, { clock: systemClock, limitMs: requestMs });
+    const { status, headers, body } = await handle(request);
+    // Discard what the handler has not read, because Node.js frees a stream only at the end of its body.
+    if (!stream.endAfterHeaders) stream.resume();
     if (stream.closed) return;
     stream.respond({ ...headers, [constants.HTTP2_HEADER_STATUS]: status });
+    // Node.js has already ended a response that may have no body, such as that to HEAD.
+    if (stream.writableEnded) return;
+    if (Buffer.isBuffer(body) && body.length < stream.writableHighWaterMark) return void stream.end(body);
     for await (const chunk of Buffer.isBuffer(body) ? [body] : body) {
       if (stream.closed) return;
       if (!stream.write(chunk)) await drained(stream, stream, this.#options);
     }
     stream.end();
   }
-}
-
-function requestOf(stream: ServerHttp2Stream, all: ApiRequest['headers'], peer: Peer): ApiRequest {
-  const { ':method': method = '', ':path': url = '/', ':authority': host, ':scheme': _, ...headers } = all;
-  const closed = new AbortController();
-  stream.once('close', () => closed.abort());
-  return { ...peer, method, url, headers: { host, ...headers }, body: noBody, signal: closed.signal };
-}
-
-function onlyReads(): ApiResponse {
-  const error = new ApiError(
-    'MethodNotAllowed',
-    'HTTP/2 serves only GET requests without a body; use HTTP/1.1',
-  );
-  return jsonResponse(405, error.toStatus());
 }
