@@ -128,6 +128,7 @@ for set in "$@"; do
       need kubectl kubernetes-client
       need age age
       need ufw ufw
+      need strace strace
       need linux.uml user-mode-linux
       need cc "gcc libc6-dev"
       need docker-registry docker-registry docker-registry

@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { toolEnvironment } from './command.ts';
-import { userRangeSize } from './runtime/oci/id-mapping.ts';
+import { idMapOf } from './runtime/oci/id-mapping.ts';
 import type { UserRange } from './runtime/runtime.ts';
 import { runStartCommand } from './start-command.ts';
 
@@ -55,8 +55,7 @@ export async function makeNamespace(
     await Promise.race([once(holder.stdout, 'data'), once(holder, 'exit').then(refused)]);
     const own = `/proc/${holder.pid}`;
     if (owner.range) {
-      for (const map of ['uid_map', 'gid_map'])
-        await writeFile(`${own}/${map}`, `0 ${owner.range.base} ${userRangeSize}`);
+      for (const map of ['uid_map', 'gid_map']) await writeFile(`${own}/${map}`, idMapOf(owner.range));
       // An interrupted call may have left a namespace mounted here, which cannot be opened for writing.
       if (!existsSync(owner.path)) await writeFile(owner.path, '');
       await runStartCommand('mount', ['--bind', `${own}/ns/user`, owner.path]);

@@ -5,6 +5,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { tryWorker } from '../syscalls/workers.ts';
 import { cpuPeriodMicros, cpuQuotaMicros } from '../task/limits.ts';
 import {
   type GroupSettings,
@@ -160,7 +161,9 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
    * where Gantry sets no limits, such as systemd, unified and blkio.
    */
   async remove(path: string): Promise<void> {
-    for (const hierarchy of await this.#hierarchies()) await removeTree(join(hierarchy, path), this.clock);
+    const groups = (await this.#hierarchies()).map((hierarchy) => join(hierarchy, path));
+    if (await tryWorker('removeEmpty', ...groups)) return;
+    for (const group of groups) await removeTree(group, this.clock);
   }
 
   async removeIfEmpty(path: string): Promise<void> {

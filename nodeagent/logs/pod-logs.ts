@@ -39,6 +39,8 @@ export interface PodLogsOptions {
 }
 
 const maxNameLength = 255;
+/** The length of a pod's name that fits into a link's name beside the longest namespace and container names. */
+const minPodNameLength = 58;
 const mode = 0o750;
 
 export class PodLogs {
@@ -168,9 +170,14 @@ function setLinks(shown: string, wanted: ReadonlyMap<string, string>): void {
   const directory = join(shown, '../../containers');
   // Relative links also work in a private host root, and wherever a collector mounts /var/log.
   const prefix = `../pods/${basename(shown)}/`;
-  const [namespace] = basename(shown).split('_');
+  const [namespace, pod = ''] = basename(shown).split('_');
+  // Avoid reading the links of all other pods. Both names may be cut short, at different lengths.
+  const start = pod.length < minPodNameLength ? `${pod}_` : pod.slice(0, minPodNameLength);
   const present = (existsSync(directory) ? readdirSync(directory) : []).filter(
-    (name) => name.includes(`_${namespace}_`) && readLink(join(directory, name))?.startsWith(prefix),
+    (name) =>
+      name.startsWith(start) &&
+      name.includes(`_${namespace}_`) &&
+      readLink(join(directory, name))?.startsWith(prefix),
   );
   for (const name of present) if (!wanted.has(name)) rmSync(join(directory, name), { force: true });
   for (const [name, file] of wanted)

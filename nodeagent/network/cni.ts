@@ -5,7 +5,7 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import { tryParseJson } from '../../lib/json.ts';
 import { toolEnvironment } from '../command.ts';
-import { tryStartCommand } from '../start-command.ts';
+import { tryWorkerCommand } from '../syscalls/workers.ts';
 import { cniDirectories, cniVersion, findCniPlugin } from './cni-plugins.ts';
 
 export interface CniCall {
@@ -45,7 +45,7 @@ export async function runPlugin(
       'ServiceUnavailable',
       `CNI plugin ${config.type} is not installed; install the CNI plugins in one of ${cniDirectories.join(', ')}`,
     );
-  const { exitCode, stdout, stderr } = await tryStartCommand(plugin, [], {
+  const { exitCode, stdout, stderr } = await tryWorkerCommand(plugin, [], {
     env: {
       ...toolEnvironment,
       CNI_COMMAND: command,

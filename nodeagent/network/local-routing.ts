@@ -3,6 +3,7 @@
  * Network policies then apply to it. Replies from a Service's endpoint also pass connection tracking, so that a
  * client on the same node need not be masqueraded (service-table.ts).
  */
+import { networkInterfaces } from 'node:os';
 import { tryOrUndefined } from '../../lib/errors.ts';
 import { isRootless } from '../rootless.ts';
 import { runStartCommand, tryStartCommand } from '../start-command.ts';
@@ -88,6 +89,9 @@ function bridgeTable(mac: string, taskRanges: readonly string[]): string {
 
 /** Returns an interface's MAC address, or undefined if the interface does not exist. */
 async function macOf(link: string): Promise<string | undefined> {
+  // Node.js lists only the interfaces that have a carrier and an address, as the bridge does while it has a task.
+  const mac = tryOrUndefined(networkInterfaces)?.[link]?.[0]?.mac;
+  if (mac !== undefined) return mac;
   const { stdout } = await tryStartCommand('ip', ['-json', 'link', 'show', link]);
   return tryOrUndefined(() => (JSON.parse(stdout) as { address?: string }[])[0]?.address);
 }

@@ -18,6 +18,7 @@ import { familyOf, rangeOfAddress } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop, type LoopOptions } from '../../lib/loop.ts';
 import { runStartCommand, tryStartCommand } from '../start-command.ts';
+import { tryWorkerCommand } from '../syscalls/workers.ts';
 import { type TaskLink, taskLinks } from './task-networks.ts';
 
 const name = 'gantry-sources';
@@ -101,6 +102,8 @@ export class SourceGuard {
   readonly #options: SourceGuardOptions;
   readonly #loop: Loop;
   readonly #links = new Map<string, TaskLink>();
+  /** The interfaces whose rules `hold` has not installed yet. */
+  readonly #waiting = new Set<TaskLink>();
   /**
    * Runs nftables updates one at a time. Otherwise, replacing the whole table could drop a network interface
    * that another update is adding.
@@ -158,10 +161,14 @@ export class SourceGuard {
   async hold(link: TaskLink): Promise<void> {
     this.#links.set(link.link, link);
     if (this.#problem !== undefined) return;
+    this.#waiting.add(link);
     await this.#updates.run(async () => {
-      const input = `${linkElements(link).join('\n')}\n`;
-      const { exitCode } = await tryStartCommand('nft', ['-f', '-'], { input });
+      // One update serves all tasks that have waited for it. If it fails, each of the others tries again.
+      if (!this.#waiting.delete(link)) return;
+      const links = [link, ...this.#waiting];
+      const { exitCode } = await tryWorkerCommand('nft', [links.flatMap(linkElements).join('; ')]);
       if (exitCode !== 0) await this.#putWhole();
+      for (const each of links) this.#waiting.delete(each);
     });
   }
 

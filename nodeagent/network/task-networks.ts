@@ -12,7 +12,7 @@
  */
 
 import { mkdir, readdir, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { NetworkRates } from '../../api/kinds/tasks/bandwidth.ts';
 import type { ContainerPort } from '../../api/kinds/tasks/task-spec.ts';
@@ -22,13 +22,15 @@ import { ifMissing } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Family } from '../../lib/ip-address.ts';
 import { getOrCreate } from '../../lib/maps.ts';
-import { readState, writeState } from '../../lib/state-file.ts';
+import { readState, readStateSync, writeStateSync } from '../../lib/state-file.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
 import { makeNamespace } from '../namespaces.ts';
 import { isRootless, pingForAll } from '../rootless.ts';
+import { idMapOf } from '../runtime/oci/id-mapping.ts';
 import type { NetworkNamespace, UserRange } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
+import { tryWorker } from '../syscalls/workers.ts';
 import { type CniCall, type CniResult, type PluginConfig, runPlugin } from './cni.ts';
 import { type Addresses, familySyntax } from './ip-family.ts';
 import { routeThroughNode } from './local-routing.ts';
@@ -82,6 +84,8 @@ interface Attachment extends Addresses {
    * namespace.
    */
   offline?: boolean;
+  /** Whether the task has masquerading rules of its own. Earlier agents did not record this. */
+  ipMasq?: boolean;
 }
 
 interface PortMapping {
@@ -111,7 +115,7 @@ export interface NetworkRequest {
 
 /** Returns the directory of network namespace files, which are named by task uid. */
 export function networkDirectory(runDirectory: string): string {
-  return join(runDirectory, 'netns');
+  return resolve(runDirectory, 'netns');
 }
 
 /** The stored network state for a task that has only a loopback interface. */
@@ -156,7 +160,7 @@ export class TaskNetworks {
       hairpinMode: true,
       ipam: {
         type: 'host-local',
-        dataDir: join(this.#options.runDirectory, 'cni'),
+        dataDir: resolve(this.#options.runDirectory, 'cni'),
         ranges: subnets.map((subnet) => [{ subnet }]),
         routes: subnets.map((subnet) => ({ dst: familySyntax(subnet).everywhere })),
       },
@@ -175,24 +179,17 @@ export class TaskNetworks {
   ): Promise<TaskNetwork> {
     const path = join(this.#directory, uid);
     const users = `${path}.users`;
-    const known = await this.#attachment(uid);
+    const known = this.#attachment(uid);
     if (known && (await isMounted(path)))
       return { namespace: { path, ...(known.hasUsers ? { users } : {}) }, ...addressesOf(known) };
     await this.remove(uid);
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-    await makeNamespace('net', path, userRange && { range: userRange, path: users });
-    await runStartCommand('nsenter', [`--net=${path}`, 'ip', 'link', 'set', 'lo', 'up']);
-    await runStartCommand('nsenter', [
-      `--net=${path}`,
-      'sysctl',
-      '-eqw',
-      ...namespaceSysctls(this.#families(offline)),
-    ]);
+    await makeNetworkNamespace(path, userRange, namespaceSysctls(this.#families(offline)));
     const hasUsers = userRange !== undefined;
     const attached = offline ? loopbackOnly : await this.#attach(uid, ports);
     const isLimited = !offline && hasRates(rates);
     if (isLimited) await runPlugin(callOf('ADD', uid, path), rateLimit(rates), attached.result);
-    await this.#write(uid, { ...attached, hasUsers, ...(isLimited ? { rates } : {}) });
+    this.#write(uid, { ...attached, hasUsers, ...(isLimited ? { rates } : {}) });
     return { namespace: { path, ...(hasUsers ? { users } : {}) }, ...addressesOf(attached) };
   }
 
@@ -215,20 +212,20 @@ export class TaskNetworks {
     if (mappings.length > 0)
       await this.#sharedRules.run(() => runPlugin(callOf('ADD', uid, path), portmap(mappings), result));
     const [address = '', secondAddress] = (result.ips ?? []).map((each) => each.address.split('/')[0]);
-    return { ...addressesOf({ address, secondAddress }), result, mappings };
+    return { ...addressesOf({ address, secondAddress }), result, mappings, ipMasq: config.ipMasq };
   }
 
   /** Replaces the bandwidth limits of a task whose network has already been set up. */
   async limit(uid: string, rates: NetworkRates): Promise<void> {
-    const known = await this.#attachment(uid);
+    const known = this.#attachment(uid);
     if (!known || known.offline || isDeepStrictEqual(known.rates ?? {}, rates)) return;
     const { rates: _before, ...attachment } = known;
-    await this.#write(uid, { ...attachment, rates: 'changing' });
+    this.#write(uid, { ...attachment, rates: 'changing' });
     const call = callOf('DEL', uid, join(this.#directory, uid));
     await runPlugin(call, rateLimit({}), known.result);
     await removeQueues(known.result);
     if (hasRates(rates)) await runPlugin({ ...call, command: 'ADD' }, rateLimit(rates), known.result);
-    await this.#write(uid, { ...attachment, ...(hasRates(rates) ? { rates } : {}) });
+    this.#write(uid, { ...attachment, ...(hasRates(rates) ? { rates } : {}) });
   }
 
   /** Returns the path of the task's network namespace file, which may not exist. */
@@ -243,7 +240,7 @@ export class TaskNetworks {
   async check(uid: string, { hasAddresses = true } = {}): Promise<string | undefined> {
     const path = join(this.#directory, uid);
     if (!(await isMounted(path))) return 'the network namespace no longer exists';
-    const known = await this.#attachment(uid);
+    const known = this.#attachment(uid);
     if (!known || known.offline || !hasAddresses) return undefined;
     try {
       // Skip CNI CHECK for the portmap plugin. Its check fails wrongly, because it looks for IPv6 rules that
@@ -266,12 +263,13 @@ export class TaskNetworks {
     const path = join(this.#directory, uid);
     const names = await readdir(this.#directory).catch(ifMissing([]));
     if (!names.some((name) => name.startsWith(uid))) return;
-    const known = await this.#attachment(uid);
+    const known = this.#attachment(uid);
     if (!known?.offline) await this.#detach(uid, known);
+    const files = ['', '.users', '.json', '.json.part'].map((suffix) => path + suffix);
+    if (await tryWorker('unmountAndRemove', ...files)) return;
     await unmount(path);
     await unmount(`${path}.users`);
-    for (const name of [`${uid}.json`, `${uid}.json.part`, `${uid}.users`, uid])
-      await rm(join(this.#directory, name), { force: true });
+    for (const file of files) await rm(file, { force: true });
   }
 
   async #detach(uid: string, known: Attachment | undefined): Promise<void> {
@@ -283,7 +281,7 @@ export class TaskNetworks {
     if (mappings.length > 0) await runPlugin(call, portmap(mappings), known?.result);
     if (!known || known.rates) await runPlugin(call, rateLimit({}), known?.result);
     await runPlugin(call, this.#bridge(), known?.result);
-    await removeMasquerading(uid);
+    if (known?.ipMasq !== false) await removeMasquerading(uid);
   }
 
   /**
@@ -297,13 +295,26 @@ export class TaskNetworks {
     await allDone(strays.map((uid) => this.#checks.run(() => this.remove(uid))));
   }
 
-  async #write(uid: string, attachment: Attachment): Promise<void> {
-    await writeState(join(this.#directory, `${uid}.json`), attachment);
+  #write(uid: string, attachment: Attachment): void {
+    writeStateSync(join(this.#directory, `${uid}.json`), attachment);
   }
 
-  #attachment(uid: string): Promise<Attachment | undefined> {
-    return readState<Attachment>(join(this.#directory, `${uid}.json`));
+  #attachment(uid: string): Attachment | undefined {
+    return readStateSync<Attachment>(join(this.#directory, `${uid}.json`));
   }
+}
+
+/** Creates a network namespace at `path`, with its loopback interface up. A new user namespace with `range` owns it. */
+async function makeNetworkNamespace(
+  path: string,
+  range: UserRange | undefined,
+  sysctls: readonly string[],
+): Promise<void> {
+  const users = `${path}.users`;
+  if (await tryWorker('makeNetwork', path, users, range ? idMapOf(range) : '', ...sysctls)) return;
+  await makeNamespace('net', path, range && { range, path: users });
+  await runStartCommand('nsenter', [`--net=${path}`, 'ip', 'link', 'set', 'lo', 'up']);
+  await runStartCommand('nsenter', [`--net=${path}`, 'sysctl', '-eqw', ...sysctls]);
 }
 
 /**

@@ -10,3 +10,7 @@ export function pauseCommand(programs: string): string[] {
 export function holderId(taskUid: string): string {
   return `${taskUid}-holder`.toLowerCase();
 }
+
+export function isHolderId(cid: string): boolean {
+  return cid.endsWith(holderId(''));
+}

@@ -23,7 +23,7 @@ import type { ImagePuller } from '../images/image-puller.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import type { ConfigSource } from '../volumes/config-source.ts';
-import { removeTaskDirectory, taskDirectory } from '../volumes/task-directory.ts';
+import { removeScratchDirectory, taskDirectory } from '../volumes/task-directory.ts';
 import { TaskVolumes } from '../volumes/task-volumes.ts';
 import { ClockChanges } from './clock-changes.ts';
 import { ContainerStart } from './container-start.ts';
@@ -336,7 +336,7 @@ export class TaskRunner {
       tried.then(() => node.networks?.remove(uid)),
       tried
         .then(() => Promise.all([this.#volumes.settled(), this.#volumes.fills.stop()]))
-        .then(() => removeTaskDirectory(taskDirectory(node, uid))),
+        .then(() => removeScratchDirectory(taskDirectory(node, uid))),
     ]);
     if (!this.#hasUnmounted()) return;
     this.record.cleaned = true;

@@ -4,12 +4,13 @@
  */
 
 import { readdir, realpath, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { allDone } from '../../lib/all-done.ts';
 import { ifMissing } from '../../lib/errors.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints, withRealParent } from '../mounts.ts';
 import { runStartCommand, tryStartCommand } from '../start-command.ts';
+import { tryWorker } from '../syscalls/workers.ts';
 
 export function volumeDirectoryIn(rootDirectory: string): string {
   return join(rootDirectory, 'volumes');
@@ -39,12 +40,17 @@ export function bindMountPlace(taskDirectory: string, cid: string, index: number
   return join(containerDirectory(taskDirectory, cid), `${index}`);
 }
 
+/** MS_NOSUID | MS_NODEV, for mount(2). */
+const nosuidAndNodev = 6;
+
 /**
  * Mounts a tmpfs at `directory`, unless one is already mounted there. An earlier call or a previous agent
  * process may have mounted it.
  */
 export async function mountTmpfs(directory: string, options: readonly string[]): Promise<void> {
   if (await isMounted(directory)) return;
+  if (await tryWorker('mount', 'tmpfs', 'tmpfs', resolve(directory), nosuidAndNodev, options.join(), '/'))
+    return;
   await runStartCommand('mount', [
     '-t',
     'tmpfs',
@@ -66,6 +72,11 @@ export async function isMounted(path: string): Promise<boolean> {
 export async function removeTaskDirectory(directory: string): Promise<void> {
   await unmountBelow(directory);
   await removeFiles(directory);
+}
+
+/** Like `removeTaskDirectory`, but cheaper. It is for the directories that every task and container has. */
+export async function removeScratchDirectory(directory: string): Promise<void> {
+  if (!(await tryWorker('unmountAndRemove', resolve(directory)))) await removeTaskDirectory(directory);
 }
 
 /**
@@ -93,7 +104,7 @@ export async function unmountBelow(directory: string): Promise<void> {
   let left = await mountsBelow(real);
   for (let rounds = 0; left.length > 0; rounds++, left = await mountsBelow(real)) {
     if (rounds === unmountRounds) throw new Error(`failed to unmount ${left[0]}`);
-    // A container has several mounts, and one process for each would be half of the agent's work for a short task.
+    // One process is usually enough for all mounts.
     if (rounds === 0)
       await tryStartCommand('umount', ['-c', ...outermost(left)], { timeoutMs: firstRoundMs });
     else for (const path of outermost(left)) await detach(path);

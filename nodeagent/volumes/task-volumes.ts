@@ -22,7 +22,7 @@ import { findPlugin } from './plugins/volume-plugins.ts';
 import {
   bindMountPlace,
   containerDirectory,
-  removeTaskDirectory,
+  removeScratchDirectory,
   taskDirectory,
   taskVolumeDirectory,
 } from './task-directory.ts';
@@ -108,7 +108,7 @@ export class TaskVolumes {
 
   /** Removes the bind mounts of a deleted container. */
   async release(cid: string): Promise<void> {
-    await removeTaskDirectory(containerDirectory(this.#directory, cid));
+    await removeScratchDirectory(containerDirectory(this.#directory, cid));
   }
 
   #volume(name: string): PluginVolume {

@@ -9,7 +9,7 @@ const exceptions: Record<string, string> = {
   'nodeagent/start-command.ts': 'task start: mounts, CNI plugins and packet filter rules',
   'nodeagent/namespaces.ts': 'task start: holds a new user namespace open',
   'nodeagent/runtime/oci/conmon.ts': 'task start: creates the container',
-  'nodeagent/runtime/oci/exec-fifo.ts': 'task start: starts the container',
+  'nodeagent/syscalls/workers.ts': 'task start: mounts, namespaces and the start of the container',
   'nodeagent/runtime/detached-process.ts': 'task start: starts the task where there is no conmon',
   'nodeagent/runtime/oci/exec-process.ts':
     'its output is read later, and execa discards output that has no reader yet',
@@ -39,7 +39,6 @@ const ownKills: Record<string, string> = {
   'nodeagent/images/compression.ts': 'a decompressor starts no program',
   'nodeagent/probes/dial.ts': 'the relay starts no program',
   'nodeagent/runtime/oci/attach-command.ts': 'only copies input to a container',
-  'nodeagent/runtime/oci/exec-fifo.ts': 'the shell waits in a built-in command',
   'nodeagent/runtime/oci/exec-process.ts': "kills the command's whole session in the container",
   'nodeagent/streams/loopback-dialer.ts': 'the helper starts no program',
   'operations/compose/port-probe.ts': 'the timeout is that of a connection',

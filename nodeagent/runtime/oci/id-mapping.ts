@@ -4,13 +4,13 @@
  *
  * This requires the mount_setattr(2) system call and Linux 5.12. Overlay layers need Linux 5.19, and tmpfs
  * (used for Secrets) needs 6.3. Neither Node.js nor older versions of mount(8) support that system call, so a
- * short Perl script calls it. Linux distributions include Perl in their base system.
+ * worker calls it from Perl. Linux distributions include Perl in their base system.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { messageOf } from '../../../lib/errors.ts';
 import { runCommand } from '../../command.ts';
-import { runStartCommand } from '../../start-command.ts';
+import { callWorker } from '../../syscalls/workers.ts';
 import { removeTaskDirectory } from '../../volumes/task-directory.ts';
 import type { UserRange } from '../runtime.ts';
 
@@ -28,40 +28,19 @@ export interface MappedMount {
   keepsOwners?: true;
 }
 
-/**
- * The Perl script that creates the ID-mapped mounts. It exits with an error message if a mount fails. The
- * syscall numbers in the script are the same on every CPU architecture.
- */
-const script = `
-use strict;
-my ($base, $size, @mounts) = @ARGV;
-my $pid = open(my $keep, '|-', 'unshare', '--user', 'cat') or die "unshare: $!\\n";
-my $own = readlink('/proc/self/ns/user');
-for (1 .. 2000) { last if readlink("/proc/$pid/ns/user") ne $own; select(undef, undef, undef, 0.001); }
-for my $kind ('uid', 'gid') {
-  open(my $map, '>', "/proc/$pid/\${kind}_map") or die "map: $!\\n";
-  syswrite($map, "0 $base $size\\n") or die "map: $!\\n";
+/** Returns the text of a user namespace's uid_map and gid_map. */
+export function idMapOf({ base }: UserRange): string {
+  return `0 ${base} ${userRangeSize}`;
 }
-open(my $ns, '<', "/proc/$pid/ns/user") or die "namespace: $!\\n";
-my ($here, $none) = (-100, '');
-while (my ($owners, $source, $target) = splice(@mounts, 0, 3)) {
-  my $tree = syscall(428, $here, $source, 1 | 0x80000);
-  die "open_tree $source: $!\\n" if $tree < 0;
-  my $attributes = pack('QQQQ', 0x100000, 0, 0, fileno($ns));
-  die "mount_setattr $source: $!\\n" if $owners eq 'mapped' && syscall(442, $tree, $none, 0x1000, $attributes, length $attributes);
-  die "move_mount $target: $!\\n" if syscall(429, $tree, $none, $here, $target, 4);
-}
-kill 'KILL', $pid;
-`;
 
 /** Creates the idmapped mounts. Throws ApiError InternalError with the path that failed. */
-export async function mountMapped({ base }: UserRange, mounts: readonly MappedMount[]): Promise<void> {
+export async function mountMapped(range: UserRange, mounts: readonly MappedMount[]): Promise<void> {
   const words = mounts.flatMap(({ source, target, keepsOwners }) => [
     keepsOwners ? 'kept' : 'mapped',
-    source,
-    target,
+    resolve(source),
+    resolve(target),
   ]);
-  await runStartCommand('perl', ['-e', script, String(base), String(userRangeSize), ...words]);
+  await callWorker('mountMapped', idMapOf(range), ...words);
 }
 
 /**

@@ -17,6 +17,7 @@ import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { ifMissing } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { doublingInterval, poll } from '../../../lib/poll.ts';
 import { readStateSync, writeStateSync } from '../../../lib/state-file.ts';
 import { succeeds } from '../../../lib/succeeds.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
@@ -24,10 +25,10 @@ import type { BoundedOutcome } from '../../bounded-command.ts';
 import { BuilderProfile } from '../../builds/apparmor-profile.ts';
 import { withRealParent } from '../../mounts.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
-import { removeTaskDirectory } from '../../volumes/task-directory.ts';
+import { removeScratchDirectory } from '../../volumes/task-directory.ts';
 import type { Attachment, Command } from '../command.ts';
 import { ExitFiles } from '../exit-files.ts';
-import { identify, isRunning, type ProcessId } from '../process-id.ts';
+import { identify, isRunning, type ProcessId, signalProcess } from '../process-id.ts';
 import type {
   AttachStreamOptions,
   ContainerSpec,
@@ -37,6 +38,7 @@ import type {
   RuntimeHandler,
   Signal,
 } from '../runtime.ts';
+import { isHolderId } from '../shared-processes.ts';
 import { attachBy } from './attach-command.ts';
 import { defaultSecurity, linuxResources, ociJson } from './config-json.ts';
 import { createUnderConmon } from './conmon.ts';
@@ -45,6 +47,7 @@ import { chownStdioPipes } from './container-streams.ts';
 import { deviceParts } from './device-edits.ts';
 import type { PrepareExec } from './exec-command-line.ts';
 import { ExecProcess } from './exec-process.ts';
+import { deleteExited } from './exited-container.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from './host-facts.ts';
 import { imageVolumes } from './image-volumes.ts';
 import { returnKeptLayer, takeKeptLayer } from './kept-layer.ts';
@@ -79,6 +82,8 @@ export interface OciRuntimeOptions {
 
 /** The numeric value of SOCK_SEQPACKET on Linux. socat needs the socket type as a number. */
 const seqPacket = 5;
+/** How long a killed holder may take to exit before runc takes over, which also thaws a frozen container. */
+const holderExitMs = 2000;
 
 export class OciRuntime implements Runtime {
   readonly name = 'oci';
@@ -166,7 +171,7 @@ export class OciRuntime implements Runtime {
   }
 
   /** Creates a container's directories on the node, starting with the container's OCI bundle directory. */
-  #createDirectories({ cid, logPath, userRange, networkNamespace }: ContainerSpec): RootfsOptions {
+  #createDirectories({ cid, logPath, userRange, networkNamespace, keptLayer }: ContainerSpec): RootfsOptions {
     const [bundle, runDirectory] = [this.#bundle(cid), this.#runDirectory(cid)];
     const mounts = join(runDirectory, 'mounts');
     // Make the directories above the container's root searchable by all users. With a user namespace, the
@@ -180,7 +185,13 @@ export class OciRuntime implements Runtime {
       dirname(logPath),
     ];
     for (const directory of closed) mkdirSync(directory, { recursive: true, mode: 0o700 });
-    return { bundle, mounts, userRange, needsSysfs: networkNamespace?.users === undefined };
+    return {
+      bundle,
+      mounts,
+      userRange,
+      needsSysfs: networkNamespace?.users === undefined,
+      keepsLayer: keptLayer !== undefined,
+    };
   }
 
   #hostFacts(): Promise<HostFacts> {
@@ -223,22 +234,41 @@ export class OciRuntime implements Runtime {
     this.#wakeConmon(cid);
     const [program, container] = [this.#programOf(cid), this.#container(cid)];
     await killMarkedProcesses(container.runDirectory);
-    const { exitCode, stderr } = await program.call(['delete', '--force', cid]);
-    const identity = exitCode === 0 ? undefined : this.#identity(cid);
-    if (identity && isRunning(identity)) {
-      const host = program.hostOf(container);
-      // Keep the files of a container that is still running, or the agent would lose track of it.
-      if (host === cid) throw new Error(`failed to kill container ${cid}: ${stderr.trim()}`);
-      // The container runs in a sandbox that does not respond, so it can end only together with the sandbox.
-      await this.#holders.kill(host);
-    }
+    if (program !== this.#runc || !(await this.#deleteWithoutRunc(container)))
+      await this.#forceDelete(program, container);
     program.afterDelete(container);
     await rm(join(this.#socketDirectory, cid), { recursive: true, force: true });
-    await removeTaskDirectory(this.#runDirectory(cid));
+    await removeScratchDirectory(container.runDirectory);
     await this.#exits.remove(cid);
-    await returnKeptLayer(this.#bundle(cid));
-    await removeTaskDirectory(this.#bundle(cid));
+    await returnKeptLayer(container.bundle);
+    await removeScratchDirectory(container.bundle);
     await this.#holders.release(container.holder);
+  }
+
+  /** Handles the usual cases: a container that has exited, and a holder. Returns false for all others. */
+  async #deleteWithoutRunc(container: OciContainer): Promise<boolean> {
+    const { cid } = container;
+    if (this.#options.hasCgroups === false) return false;
+    const holder = isHolderId(cid) ? this.#identity(cid) : undefined;
+    if (holder?.startTicks !== undefined && isRunning(holder)) {
+      // A holder is process 1, so the kernel kills the rest of its PID namespace.
+      signalProcess(holder.pid, 'KILL');
+      const intervalMs = doublingInterval(10, 200);
+      await poll(() => this.#exits.read(cid), { clock: systemClock, intervalMs, timeoutMs: holderExitMs });
+    }
+    return this.#exits.read(cid) !== undefined && deleteExited(this.#runc.root, container);
+  }
+
+  async #forceDelete(program: RuntimeProgram, container: OciContainer): Promise<void> {
+    const { cid } = container;
+    const { exitCode, stderr } = await program.call(['delete', '--force', cid]);
+    const identity = exitCode === 0 ? undefined : this.#identity(cid);
+    if (!identity || !isRunning(identity)) return;
+    const host = program.hostOf(container);
+    // Keep the files of a container that is still running, or the agent would lose track of it.
+    if (host === cid) throw new Error(`failed to kill container ${cid}: ${stderr.trim()}`);
+    // The container runs in a sandbox that does not respond, so it can end only together with the sandbox.
+    await this.#holders.kill(host);
   }
 
   async state(cid: string): Promise<ContainerState> {

@@ -53,9 +53,12 @@ export class ProcessHolders {
     return this.#lock.run(cid, async () => {
       writeFileSync(this.#mark(spec.cid), cid);
       const { runtime } = this.#options;
-      const state = await runtime.state(cid);
-      if (state.status === 'running') return state;
-      await runtime.delete(cid);
+      // A container's bundle is created first and deleted last, so the runtime need not look for a new holder.
+      if (existsSync(join(this.#options.rootDirectory, 'c', cid))) {
+        const state = await runtime.state(cid);
+        if (state.status === 'running') return state;
+        await runtime.delete(cid);
+      }
       const handler = spec.handler?.name;
       if (runtimeTypeOf(handler).takesAddresses?.(handler) && spec.networkNamespace)
         await restoreAddresses(spec.networkNamespace);

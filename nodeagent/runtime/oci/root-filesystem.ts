@@ -4,13 +4,14 @@
  * container writes are stored in its OCI bundle directory. Mount points are under the agent's directory for
  * runtime state.
  */
-import { chmodSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
-import { chown, mkdir, stat, writeFile } from 'node:fs/promises';
+import { chmodSync, chownSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { overlayEnvironment } from '../../command.ts';
 import { imageDirectory } from '../../images/image-store.ts';
 import { overlayAttributes } from '../../rootless.ts';
 import { runStartCommand } from '../../start-command.ts';
+import { tryWorker } from '../../syscalls/workers.ts';
 import { defaultAccountFiles } from '../account-files.ts';
 import type { BindMount, ContainerRoot, UserRange } from '../runtime.ts';
 import { sharesMounts } from './config-json.ts';
@@ -30,6 +31,8 @@ export interface RootfsOptions {
    * is not owned by the container's user namespace.
    */
   needsSysfs: boolean;
+  /** Whether the writable layer passes to the container's successor, and must therefore survive a power failure. */
+  keepsLayer: boolean;
 }
 
 /**
@@ -48,7 +51,7 @@ export interface ContainerFiles {
 
 /**
  * Prepares a container's root file system and mounts. All idmapped mounts are created in one call, because
- * each call spawns three processes, however many mounts it creates.
+ * each call creates a user namespace, however many mounts it creates.
  */
 export async function prepareContainerFiles(
   { root, mounts }: { root: ContainerRoot; mounts: readonly BindMount[] },
@@ -65,14 +68,14 @@ export async function prepareContainerFiles(
     source: mounts[index]!.source,
     target,
   }));
-  const sysfs = places.needsSysfs ? { sysfs: await directoryIn(places.mounts, 'sys') } : {};
+  const sysfs = places.needsSysfs ? { sysfs: directoryIn(places.mounts, 'sys') } : {};
   if (sysfs.sysfs) pairs.push({ source: '/sys', target: sysfs.sysfs, keepsOwners: true });
   if (root.from === 'host') {
-    const rootPath = await directoryIn(places.mounts, 'root');
+    const rootPath = directoryIn(places.mounts, 'root');
     await mountMapped(userRange, [{ source: await makeRoot(root, places), target: rootPath }, ...pairs]);
     return { rootPath, mounts: mapped, ...sysfs };
   }
-  const image = await directoryIn(places.mounts, 'image');
+  const image = directoryIn(places.mounts, 'image');
   await mountMapped(userRange, [{ source: root.layers?.directory ?? root.rootfs, target: image }, ...pairs]);
   return { rootPath: await mountOverlay(root, image, places), mounts: mapped, ...sysfs };
 }
@@ -82,14 +85,14 @@ export async function prepareContainerFiles(
  * private. If that were the node's file system, mount propagation would not work for the volumes on it.
  */
 async function asMount(rootPath: string, { mounts }: RootfsOptions): Promise<string> {
-  const place = await directoryIn(mounts, 'root');
+  const place = directoryIn(mounts, 'root');
   await runStartCommand('mount', ['--bind', '--make-private', rootPath, place]);
   return place;
 }
 
-async function directoryIn(place: string, name: string): Promise<string> {
+function directoryIn(place: string, name: string): string {
   const path = join(place, name);
-  await mkdir(path, { mode: 0o700 });
+  mkdirSync(path, { mode: 0o700 });
   return path;
 }
 
@@ -110,8 +113,8 @@ async function mountPoints(mounts: readonly BindMount[], place: string): Promise
   const points = mounts.map((mount, index) => ({ ...mount, source: join(place, `${index}`) }));
   for (const [index, { source: target }] of points.entries()) {
     const isDirectory = (await stat(mounts[index]!.source)).isDirectory();
-    if (isDirectory) await mkdir(target, { mode: 0o711 });
-    else await writeFile(target, '');
+    if (isDirectory) mkdirSync(target, { mode: 0o711 });
+    else writeFileSync(target, '');
   }
   return points;
 }
@@ -120,15 +123,18 @@ async function mountPoints(mounts: readonly BindMount[], place: string): Promise
 async function mountOverlay(
   { layers, digest }: Extract<ContainerRoot, { from: 'image' }>,
   image: string,
-  { bundle, mounts, userRange }: RootfsOptions,
+  { bundle, mounts, userRange, keepsLayer }: RootfsOptions,
 ): Promise<string> {
   const [upper, work, merged] = [resolve(bundle, 'upper'), resolve(bundle, 'work'), resolve(mounts, 'root')];
-  for (const directory of [upper, work, merged]) await mkdir(directory, { recursive: true, mode: 0o755 });
-  if (userRange) await chown(upper, userRange.base, userRange.base);
+  for (const directory of [upper, work, merged]) mkdirSync(directory, { recursive: true, mode: 0o755 });
+  if (userRange) chownSync(upper, userRange.base, userRange.base);
   const lower = layers?.ids.map((id) => `${id}/rootfs`).reverse() ?? [resolve(image)];
   const options = `lowerdir=${lower.join(':')},upperdir=${upper},workdir=${work}${overlayAttributes}`;
   // Image garbage collection finds the images in use by their directories in the mount table.
   const name = layers ? `${imageDirectory('/', digest)}/layers` : 'overlay';
+  // Without `volatile` (Linux 5.10), the unmount syncs the node's whole file system just before the layer is deleted.
+  const data = keepsLayer ? options : `${options},volatile`;
+  if (await tryWorker('mount', 'overlay', name, merged, 0, data, resolve(image))) return merged;
   await runStartCommand('mount', ['-t', 'overlay', name, '-o', options, merged], {
     cwd: image,
     env: overlayEnvironment,

@@ -10,6 +10,7 @@ import { gatewaySuite } from './gateway.suite.ts';
 import { historySuite } from './history.suite.ts';
 import { imagesSuite } from './images.suite.ts';
 import { executorMounts, mesosExecutorsSuite } from './mesos-executors.suite.ts';
+import { taskCostSuite } from './task-cost.suite.ts';
 
 const cluster = new LocalCluster('one-node');
 beforeAll(() => cluster.up('--nodes', '1', '--agent-flag', 'task-cidr=auto', ...executorMounts));
@@ -18,6 +19,8 @@ afterAll(async () => {
   expect(cluster.traces()).toEqual([]);
 });
 
+// This comes first, because it counts all programs that the agent starts.
+suiteOn(cluster, 'task-cost', taskCostSuite);
 suiteOn(cluster, 'bandwidth', bandwidthSuite);
 suiteOn(cluster, 'history', historySuite);
 suiteOn(cluster, 'gateway', gatewaySuite);

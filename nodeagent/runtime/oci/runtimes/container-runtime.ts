@@ -84,8 +84,8 @@ export abstract class RuntimeProgram {
   }
 
   call(args: readonly string[], options?: CommandOptions): Promise<CommandOutcome> {
-    // Every container is deleted, so that call takes the cheaper way (design 0008).
-    return (args[0] === 'delete' ? tryStartCommand : tryCommand)(
+    // These two calls can occur for every container, so they take the cheaper way (design 0008).
+    return (args[0] === 'start' || args[0] === 'delete' ? tryStartCommand : tryCommand)(
       this.name,
       [...this.flags, ...args],
       options,

@@ -1,18 +1,18 @@
 /** runc, and runtimes that behave like it, such as crun. Each container is a group of processes on the node. */
 import { randomUUID } from 'node:crypto';
 import { readFile, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { BoundedOutcome } from '../../../bounded-command.ts';
 import { readIfExists } from '../../../cgroup/cgroup-files.ts';
 import { runCommand } from '../../../command.ts';
 import { tryStartCommand } from '../../../start-command.ts';
+import { tryWorker } from '../../../syscalls/workers.ts';
 import { isRunning, type ProcessId, signalProcess } from '../../process-id.ts';
 import type { ContainerSpec, ContainerStartFailure } from '../../runtime.ts';
 import { configJson } from '../config-json.ts';
 import { containerProcesses } from '../container-processes.ts';
 import type { Mount } from '../device-edits.ts';
 import { type ExecCommandLine, type ExecParams, runtimeExec } from '../exec-command-line.ts';
-import { readExecFifo } from '../exec-fifo.ts';
 import { rootlessMounts } from '../rootless-mounts.ts';
 import {
   type ConfigInputs,
@@ -107,7 +107,10 @@ export class DefaultRunc extends Runc {
     container: OciContainer,
     created: ProcessId,
   ): Promise<ContainerStartFailure | undefined> {
-    if (isRunning(created) && (await readExecFifo(this.root, container.cid))) return undefined;
+    // All that `runc start` does is to read and delete this FIFO. A worker reads it, because the agent can be killed at
+    // any time, and an interrupted read would make the container fail.
+    const fifo = resolve(this.root, container.cid, 'exec.fifo');
+    if (isRunning(created) && (await tryWorker('readFifo', fifo))) return undefined;
     return super.start(container, created);
   }
 }

@@ -1,0 +1,135 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { open, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { deleteExited } from '../../../nodeagent/runtime/oci/exited-container.ts';
+import { syscallNumbers, workerScript } from '../../../nodeagent/syscalls/worker-script.ts';
+import { callWorker, tryWorker, tryWorkerCommand } from '../../../nodeagent/syscalls/workers.ts';
+import {
+  mountTmpfs,
+  removeScratchDirectory,
+  removeTaskDirectory,
+} from '../../../nodeagent/volumes/task-directory.ts';
+import { needs, program, root } from '../../kit/prerequisites.ts';
+
+let directory: string;
+const at = (path: string): string => join(directory, path);
+const make = (...paths: string[]): void => {
+  for (const path of paths) mkdirSync(at(path), { recursive: true });
+};
+const encode = (...words: string[]): string => words.map((word) => Buffer.from(word).toString('hex')).join();
+
+describe('a system call worker', needs(root, program('perl')), () => {
+  beforeEach(() => {
+    directory = mkdtempSync(join(tmpdir(), 'gantry-workers-'));
+  });
+  afterEach(() => removeTaskDirectory(directory));
+
+  it('runs a tool with exactly the given input, arguments and environment', async () => {
+    const input = 'é,\n'.repeat(100_000);
+    const outcome = await tryWorkerCommand(
+      'sh',
+      ['-c', 'cat; printf "[%s]" "$@" >&2; exit 3', '-', '$x y', ''],
+      { input },
+    );
+    expect(outcome).toEqual({ exitCode: 3, stdout: input, stderr: '[$x y][]' });
+    expect((await tryWorkerCommand('/usr/bin/env', [], { env: { A: 'b=c' } })).stdout).toBe('A=b=c\n');
+    expect((await tryWorkerCommand(at('missing'), [])).stderr).toContain('No such file');
+  });
+
+  it('is reused, and replaced if it is killed during a request', async () => {
+    const pid = async (): Promise<string> => (await tryWorkerCommand('sh', ['-c', 'echo $PPID'])).stdout;
+    expect(await pid()).toBe(await pid());
+    expect((await tryWorkerCommand('sh', ['-c', 'kill -9 $PPID'])).exitCode).toBeUndefined();
+    expect(await pid()).toMatch(/^\d+\n$/);
+  });
+
+  it('delays no other request while it waits', async () => {
+    execFileSync('mkfifo', [at('fifo')]);
+    const waiting = tryWorker('readFifo', at('fifo'));
+    expect(await tryWorker('removeEmpty', at('missing'))).toBe(true);
+    await writeFile(at('fifo'), '0');
+    expect([await waiting, existsSync(at('fifo'))]).toEqual([true, false]);
+  });
+
+  it('never acts on the beginning of a path', async () => {
+    make('whole', 'cut');
+    const input = `${encode('removeEmpty', at('whole'))}\n${encode('removeEmpty', at('cut'))}`;
+    spawnSync('perl', ['-e', workerScript, ...syscallNumbers[process.arch]!.map(String)], { input });
+    await expect(callWorker('unmountAndRemove', at('cut\0/more'))).rejects.toThrow('null character');
+    expect(readdirSync(directory)).toEqual(['cut']);
+  });
+
+  it('maps owners on an architecture whose system call numbers are unknown', () => {
+    make('source', 'target');
+    const input = `${encode('mountMapped', '0 65536 65536', 'mapped', at('source'), at('target'))}\n`;
+    execFileSync('perl', ['-e', workerScript], { input });
+    expect(statSync(at('target')).uid).toBe(65_536);
+  });
+
+  it('mounts a tmpfs without devices and setuid programs', async () => {
+    make('memory');
+    await mountTmpfs(at('memory'), ['size=8192']);
+    expect(readFileSync('/proc/self/mounts', 'utf8')).toMatch(
+      new RegExp(`${at('memory')} tmpfs rw,nosuid,nodev,.*size=8k`),
+    );
+  });
+
+  it('configures a new network namespace, and returns to its own', async () => {
+    await callWorker(
+      'makeNetwork',
+      at('net'),
+      at('users'),
+      '0 65536 65536',
+      'net.ipv4.ip_default_ttl=7',
+      'net.absent=1',
+    );
+    const script = 'cat /proc/sys/net/ipv4/ip_default_ttl /proc/self/uid_map; ip link show lo';
+    const seen = execFileSync('nsenter', [`--user=${at('users')}`, `--net=${at('net')}`, 'sh', '-c', script]);
+    expect(`${seen}`).toMatch(/^7\s+0\s+65536\s+65536\n.*LOOPBACK,UP/);
+    const { stdout } = await tryWorkerCommand('readlink', ['/proc/self/ns/net']);
+    expect(stdout.trim()).toBe(readlinkSync('/proc/self/ns/net'));
+  });
+
+  it.each(['idle', 'busy'])(
+    'removes a directory, but nothing behind its links and %s mounts',
+    async (state) => {
+      make('volume', 'task/a\nb/mount');
+      for (const file of ['volume/rows', 'task/file']) writeFileSync(at(file), 'precious');
+      symlinkSync(at('volume'), at('task/link'));
+      execFileSync('mount', ['--bind', at('volume'), at('task/a\nb/mount')]);
+      execFileSync('mount', ['--bind', at('volume/rows'), at('task/file')]);
+      const file = state === 'busy' ? await open(at('task/a\nb/mount/rows')) : undefined;
+      const isRemoved = await tryWorker('unmountAndRemove', at('task'));
+      await removeScratchDirectory(at('task')).finally(() => file?.close());
+      expect([isRemoved, existsSync(at('task'))]).toEqual([state === 'idle', false]);
+      expect(readFileSync(at('volume/rows'), 'utf8')).toBe('precious');
+    },
+  );
+
+  it.each([
+    ['deletes an exited container', {}, 'empty/c1', true],
+    ['leaves a container with hooks to runc', { poststop: [{}] }, 'empty/c1', false],
+    ['leaves a container whose cgroup is in use to runc', {}, 'used/c1', false],
+    ['leaves a container without a cgroup of its own to runc', {}, 'other', false],
+  ])('%s', async (_title, hooks, cgroup, isDeleted) => {
+    make('runc/c1', 'empty/c1', 'used/c1/child', 'other');
+    writeFileSync(at('config.json'), JSON.stringify({ hooks }));
+    writeFileSync(at('runc/c1/state.json'), JSON.stringify({ cgroup_paths: { '': at(cgroup) } }));
+    const container = { cid: 'c1', bundle: directory, runDirectory: directory, holder: undefined };
+    expect(await deleteExited(at('runc'), container)).toBe(isDeleted);
+    expect([existsSync(at('runc/c1')), existsSync(at(cgroup))]).toEqual([!isDeleted, !isDeleted]);
+  });
+});
