@@ -3,6 +3,9 @@ import { type Host, kernel, type Process } from './kernel.ts';
 
 const retransmitMs = 1000;
 
+/** If set, every message takes this long, so that counts do not depend on the seed. */
+export const latency = { fixedMs: undefined as number | undefined };
+
 /** Most messages take a few milliseconds. A few take much longer, so that other connections overtake them. */
 function latencyMs(): number {
   const draw = kernel.random.next();
@@ -24,7 +27,7 @@ export class Link {
   /** Runs `message` in the receiving process once it has arrived there. */
   send(message: () => unknown): void {
     if (this.#to.isAlive && this.#messages.push(message) === 1)
-      this.#to.after(latencyMs(), () => this.#deliver());
+      this.#to.after(latency.fixedMs ?? latencyMs(), () => this.#deliver());
   }
 
   /** Drops the messages that have not arrived. */

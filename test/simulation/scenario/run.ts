@@ -7,7 +7,9 @@ import { checkData } from '../checks/data.ts';
 import { scoreDiagnosis } from '../checks/diagnosis.ts';
 import { checkReports } from '../checks/reports.ts';
 import { checkTasks } from '../checks/tasks.ts';
+import { measureCost } from '../cost/subjects.ts';
 import { delay, kernel } from '../kernel/kernel.ts';
+import { latency } from '../kernel/link.ts';
 import { trace, Violation } from '../kernel/trace.ts';
 import { tenants, World } from '../world/world.ts';
 import { describeChange } from './change-text.ts';
@@ -49,7 +51,8 @@ export async function runScenario({ seed, steps, isTraced }: Scenario): Promise<
   const history = createHash('sha256');
   const wordsOf = (verb: string) => steps.find((step) => step.startsWith(`${verb} `))?.split(' ') ?? [];
   const error = await kernel.run(seed, async () => {
-    const { servers = 1, nodes = 3 } = settingsIn(wordsOf('cluster'));
+    const { servers = 1, nodes = 3, latencyMs } = settingsIn(wordsOf('cluster'));
+    latency.fixedMs = latencyMs === undefined ? undefined : Number(latencyMs);
     const world = new World({ servers: Number(servers), nodes: Number(nodes) });
     const users = new Users(world);
     world.objects.onCommit.push((changes) => {
@@ -62,7 +65,10 @@ export async function runScenario({ seed, steps, isTraced }: Scenario): Promise<
       if (kernel.nowMs > 60_000) throw new Error('the cluster did not start');
       await delay(1000);
     }
+    if (Number(nodes) === 0) await delay(5000);
     for (const name of tenants) await users.run('admin', `apply tenant name=${name}`);
+    const [, subject] = wordsOf('cost');
+    if (subject) return measureCost(world, users, subject);
     for (const check of [checkApi, checkTasks, checkData, checkReports]) check(world, users);
     for (const step of steps) await runStep(world, users, step);
     await recover(world, users);

@@ -42,6 +42,7 @@ export interface Served {
   user: User;
   request: TransportRequest;
   response: ApiResponse;
+  receivedMs: number;
 }
 
 /** A fault names one process (`s1/api`) or all processes of a component (`api`). */
@@ -51,6 +52,8 @@ export const isNamed = ({ name }: Process, pattern: string): boolean =>
 export class Network {
   readonly endpoints = new Map<string, Endpoint>();
   readonly onServed: ((served: Served) => void)[] = [];
+  /** Called for each chunk of a watch. */
+  readonly onStreamed: ((user: User, chunk: Buffer) => void)[] = [];
   traps: Trap[] = [];
   stalls: Stall[] = [];
   /** The probabilities that any write loses its response, and that any watch is held back for another second. */
@@ -190,6 +193,7 @@ class Exchange {
     up.send(async () => {
       const { request, user } = this.#call;
       const { method, path: url, headers, body = '' } = request;
+      const receivedMs = kernel.nowMs;
       const response = await server.handle({
         method,
         url,
@@ -198,7 +202,7 @@ class Exchange {
         user,
         signal: gone.signal,
       });
-      for (const listener of this.#network.onServed) listener({ user, request, response });
+      for (const listener of this.#network.onServed) listener({ user, request, response, receivedMs });
       if (method !== 'GET' && this.#network.springsTrap(this.#client, url)) reset();
       else await this.#respond(response).catch(reset);
       isServed = true;
@@ -214,7 +218,11 @@ class Exchange {
       });
     this.#down.send(() => this.#onHead(isWhole ? { status, headers, body } : { status, headers }));
     if (isWhole) sendChunk(body);
-    else for await (const chunk of body) sendChunk(chunk);
+    else
+      for await (const chunk of body) {
+        for (const listener of this.#network.onStreamed) listener(this.#call.user, chunk);
+        sendChunk(chunk);
+      }
     this.#down.send(() => this.#close());
   }
 

@@ -6,6 +6,7 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import { createApiServer } from '../../../api/server/server.ts';
 import type { Client } from '../../../client/client.ts';
 import { LeaderElection } from '../../../client/leader-election.ts';
+import type { WorkGuard } from '../../../client/quarantine/work-guard.ts';
 import { SharedInformers } from '../../../client/shared-informers.ts';
 import { runControllers } from '../../../controllers/run-controllers.ts';
 import { systemClock } from '../../../lib/clock.ts';
@@ -54,7 +55,15 @@ export class Server extends SupervisedHost {
   #runControllers(): void {
     const component = 'gantry-controllers';
     const client = this.#clientOf(component);
+    const guard: WorkGuard = {
+      holds: () => false,
+      run: ({ worker }, reconcile) => {
+        for (const listener of this.world.onReconcile) listener(worker);
+        return reconcile();
+      },
+    };
     const options = {
+      guard,
       component,
       logger,
       shared: new SharedInformers({ client, logger }),

@@ -45,6 +45,8 @@ export class World {
   readonly onStop: ((container: Container) => void)[] = [];
   /** Called when a database has appended `row` to the rows that it `found` in its volume. */
   readonly onRow: ((container: Container, found: string, row: string) => void)[] = [];
+  /** Called with the name of a controller whenever it reconciles. */
+  readonly onReconcile: ((worker: string) => void)[] = [];
 
   constructor(size: { servers: number; nodes: number }) {
     this.objects.onChange(Task, ({ after }) => {
