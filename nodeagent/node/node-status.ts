@@ -199,8 +199,11 @@ function heartbeat({ conditions }: NodeStatus, nowMs: number, startedMs = 0): st
 
 /** Returns a merge patch with the status fields that have changed, or undefined if none have. */
 export function changedStatus(known: NodeStatus, wanted: NodeStatus): Partial<NodeStatus> | undefined {
+  // The API server drops an empty list, such as the images of a new node.
+  const stored = (field: string, value: unknown): unknown =>
+    known[field as keyof NodeStatus] ?? (Array.isArray(value) ? [] : undefined);
   const changed = Object.entries(wanted).filter(
-    ([field, value]) => !isDeepStrictEqual(known[field as keyof NodeStatus], value),
+    ([field, value]) => !isDeepStrictEqual(stored(field, value), value),
   );
   if (changed.length === 0) return undefined;
   const gone = Object.keys(known.allocatable ?? {}).filter((name) => !wanted.allocatable?.[name]);
