@@ -6,7 +6,8 @@
  * unless it threw a TerminalError.
  */
 import { ApiError, hasCause, hasReason } from '../api/meta/api-error.ts';
-import type { Clock } from '../lib/clock.ts';
+import { keyOf } from '../api/meta/object-meta.ts';
+import type { Clock, Timer } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { retryAfterMsOf } from '../lib/loop.ts';
 import { fencedClient } from './client-interceptor.ts';
@@ -16,6 +17,7 @@ import {
   type Result,
   TerminalError,
 } from './controller.ts';
+import { maxCacheWaitMs, objectTopic, type PendingWrites } from './pending-writes.ts';
 import type { WorkGuard } from './quarantine/work-guard.ts';
 import type { WorkQueue } from './work-queue.ts';
 
@@ -39,7 +41,15 @@ export interface ControllerLoopOptions {
   definition: ControllerDefinition;
   queue: WorkQueue;
   context: SharedContext;
+  pending: PendingWrites;
   guard?: WorkGuard | undefined;
+}
+
+/** A key whose reconcile waits for the caches. It occupies no worker. */
+interface Waiting {
+  timer: Timer;
+  isOverdue: boolean;
+  resume: () => void;
 }
 
 export class ControllerLoop {
@@ -59,14 +69,21 @@ export class ControllerLoop {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #running = new Set<Cancellation>();
+  readonly #pending: PendingWrites;
+  readonly #waiting = new Map<string, Waiting>();
 
-  constructor({ definition, queue, context, guard }: ControllerLoopOptions) {
+  constructor({ definition, queue, context, pending, guard }: ControllerLoopOptions) {
+    this.#pending = pending;
     this.#guard = guard;
     this.#definition = definition;
     this.#queue = queue;
     this.#context = context;
     this.#clock = context.clock;
     this.#logger = context.logger;
+  }
+
+  get idle(): boolean {
+    return this.#queue.idle && this.#waiting.size === 0;
   }
 
   /** Runs until the queue is shut down. `signal` aborts the reconciles in progress. */
@@ -77,13 +94,56 @@ export class ControllerLoop {
     };
     signal.addEventListener('abort', cancelAll, { once: true });
     await Promise.all(Array.from({ length: concurrency }, () => this.#runWorker(signal)));
+    for (const { timer } of this.#waiting.values()) timer.cancel();
+    this.#waiting.clear();
   }
 
   async #runWorker(signal: AbortSignal): Promise<void> {
     for (let key = await this.#queue.take(); key !== undefined; key = await this.#queue.take()) {
-      if (!signal.aborted) await this.#reconcileOne(key, signal);
+      this.#queue.begin(key);
+      if (!signal.aborted && !this.#waitsForCaches(key)) await this.#reconcileOne(key, signal);
       this.#queue.done(key);
     }
+  }
+
+  /** If the caches lack a write that concerns the key, arranges to requeue the key and returns true. */
+  #waitsForCaches(key: string): boolean {
+    const waiting = this.#waiting.get(key);
+    const topic = waiting?.isOverdue ? undefined : this.#topicsOf(key).find((one) => this.#pending.has(one));
+    if (topic !== undefined) {
+      this.#pending.whenCached(topic, (waiting ?? this.#startWaiting(key)).resume);
+      return true;
+    }
+    waiting?.timer.cancel();
+    this.#waiting.delete(key);
+    return false;
+  }
+
+  #startWaiting(key: string): Waiting {
+    const waiting: Waiting = {
+      isOverdue: false,
+      resume: () => this.#queue.gather(key, this.#definition.options.gatherMs),
+      // Other controllers may write the object without a pause, which must not starve this one.
+      timer: this.#clock.after(maxCacheWaitMs, () => {
+        waiting.isOverdue = true;
+        this.#queue.add(key);
+      }),
+    };
+    this.#waiting.set(key, waiting);
+    return waiting;
+  }
+
+  #topicsOf(key: string): string[] {
+    const { resources, sharedObject } = this.#definition;
+    const topics = [this.#writerOf(key)];
+    if (resources[0]) topics.push(objectTopic(resources[0], key));
+    const shared = sharedObject?.(key, this.#context);
+    if (shared) topics.push(objectTopic(shared, keyOf(shared)));
+    return topics;
+  }
+
+  #writerOf(key: string): string {
+    return `${this.#definition.name} ${key}`;
   }
 
   async #reconcileOne(key: string, signal: AbortSignal): Promise<void> {
@@ -172,7 +232,10 @@ export class ControllerLoop {
         logger,
         // A reconcile function may keep running after its timeout. That is harmless, because this client then
         // rejects all writes.
-        client: fencedClient(client, () => cancellation.throwIfCancelled()),
+        client: this.#pending.tracking(
+          fencedClient(client, () => cancellation.throwIfCancelled()),
+          this.#writerOf(key),
+        ),
         get signal() {
           return cancellation.signal;
         },

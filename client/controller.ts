@@ -118,6 +118,8 @@ export interface ControllerDefinition {
   sources: readonly Source[];
   /** The kinds whose caches the reconcile function may read, starting with the primary resource. */
   resources: readonly Resource<KubeObject>[];
+  /** Returns an object that other reconciles write too. The key's reconcile waits until their writes are cached. */
+  sharedObject?: (key: string, caches: Caches) => KubeObject | undefined;
   reconcile: (key: string, context: ReconcileContext) => Reconciliation;
 }
 

@@ -28,6 +28,7 @@ import { ControllerLoop, type ControllerMetrics } from './controller-loop.ts';
 import { EventRecorder } from './event-recorder.ts';
 import { Informer, type InformerOptions } from './informer.ts';
 import type { ObjectReader } from './object-cache.ts';
+import { PendingWrites } from './pending-writes.ts';
 import type { WorkGuard } from './quarantine/work-guard.ts';
 import type { SharedInformers } from './shared-informers.ts';
 import { WorkQueue } from './work-queue.ts';
@@ -71,6 +72,7 @@ export class ControllerRuntime {
   readonly #logger: Logger;
   readonly #informers = new Map<string, Informer<KubeObject>>();
   readonly #controllers: RunningController[] = [];
+  readonly #pending: PendingWrites;
   readonly #abort = new AbortController();
   #work: Promise<unknown> = Promise.resolve();
 
@@ -81,6 +83,7 @@ export class ControllerRuntime {
     this.#clock = clock;
     this.#random = random;
     this.#logger = logger;
+    this.#pending = new PendingWrites(clock);
     this.events = new EventRecorder({ ...options, clock, random, logger });
     // Each controller adds an abort listener, so disable the listener leak warning.
     setMaxListeners(0, this.#abort.signal);
@@ -99,9 +102,10 @@ export class ControllerRuntime {
 
   #newInformer(resource: Resource<KubeObject>): Informer<KubeObject> {
     const { client, informers, shared, guard } = this.#options;
-    if (shared) return shared.borrow(resource);
     const common = { client, clock: this.#clock, random: this.#random, logger: this.#logger };
-    return new Informer({ ...informers, ...common, resource, guard });
+    const informer = shared?.borrow(resource) ?? new Informer({ ...informers, ...common, resource, guard });
+    this.#pending.add(informer);
+    return informer;
   }
 
   /** Registers a controller. Must be called before `start`. */
@@ -129,7 +133,13 @@ export class ControllerRuntime {
       random: this.#random,
       logger: this.#logger,
     };
-    const loop = new ControllerLoop({ definition, queue, context, guard: this.#options.guard });
+    const loop = new ControllerLoop({
+      definition,
+      queue,
+      context,
+      pending: this.#pending,
+      guard: this.#options.guard,
+    });
     this.#controllers.push({ definition, queue, loop });
     return this;
   }
@@ -140,7 +150,7 @@ export class ControllerRuntime {
 
   /** Whether all caches have synced, all work queues are idle, and all events have been written. */
   get idle(): boolean {
-    return this.hasSynced && this.events.idle && this.#controllers.every(({ queue }) => queue.idle);
+    return this.hasSynced && this.events.idle && this.#controllers.every(({ loop }) => loop.idle);
   }
 
   /**
@@ -165,6 +175,7 @@ export class ControllerRuntime {
     if (graceMs > 0) await waitAtMost(this.#clock, graceMs, Promise.all(drained));
     this.#abort.abort(new ApiError('ServiceUnavailable', 'the controllers are stopping'));
     await this.#work;
+    this.#pending.stop();
     await Promise.all([...this.#informers.values()].map((informer) => informer.stop()));
     await this.events.stop();
   }

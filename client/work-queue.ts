@@ -189,6 +189,11 @@ export class WorkQueue {
     return keys;
   }
 
+  /** Declares that the worker of a taken key reads the state only now, so that earlier additions need no requeue. */
+  begin(key: string): void {
+    this.#dirty.delete(key);
+  }
+
   done(key: string): void {
     const share = this.#shares.get(namespaceOf(key));
     if (!share || !this.#inFlight.delete(key)) return;

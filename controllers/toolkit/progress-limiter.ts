@@ -1,6 +1,6 @@
 /**
- * Limits the rate of a controller's writes that only report progress, such as one more pending pod.
- * When thousands of workloads change at once, most of these would be overwritten within seconds (design 0089).
+ * Postpones a controller's writes that only report progress, such as one more pending pod, and limits their rate.
+ * Most of these would be overwritten within seconds (design 0089).
  *
  * Invariant: no write is postponed by more than `maxDelayMs`, or because of writes in another namespace. The
  * state affects only timing.
@@ -9,6 +9,9 @@ import type { Condition } from '../../api/meta/conditions.ts';
 import { splitKey } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext, Result } from '../../client/controller.ts';
 import { RecentMap } from '../../lib/recent-map.ts';
+
+/** How long a workload's status waits for a newer one, if it only reports progress. */
+export const statusHoldMs = 1000;
 
 const burst = 50;
 const intervalMs = 100;
@@ -21,6 +24,12 @@ export class ProgressLimiter {
   readonly #lastTurnsMs = new RecentMap<string | undefined, number>(maxNamespaces);
   /** For each object with a postponed write, the monotonic time at which that write is due. */
   readonly #turnsMs = new RecentMap<string, number>(maxPostponed);
+  readonly #holdMs: number;
+
+  /** Progress waits for `holdMs` even while the rate is below the limit. */
+  constructor(holdMs = 0) {
+    this.#holdMs = holdMs;
+  }
 
   /**
    * Returns the requeue that postpones a status write, or undefined if the caller should write now. Only a write
@@ -43,7 +52,7 @@ export class ProgressLimiter {
     const freeMs = Math.max(lastMs, nowMs - burst * intervalMs) + intervalMs;
     const turnMs = Math.min(freeMs, nowMs + maxDelayMs);
     this.#lastTurnsMs.set(namespace, turnMs);
-    return turnMs;
+    return Math.max(turnMs, nowMs + this.#holdMs);
   }
 }
 

@@ -18,7 +18,7 @@ import {
 } from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
-import { ProgressLimiter, sameConditionsHold } from '../../toolkit/progress-limiter.ts';
+import { ProgressLimiter, sameConditionsHold, statusHoldMs } from '../../toolkit/progress-limiter.ts';
 import { statusBody } from '../../toolkit/writes.ts';
 import { deleteJob } from '../job/act.ts';
 import { syncJob } from '../kubernetes/owned.ts';
@@ -37,7 +37,7 @@ import { batchJobStatus, eventsForStatusChange } from './status.ts';
 const defaultManagedBy = 'kubernetes.io/job-controller';
 
 export function batchJobController(): ControllerDefinition {
-  const limiter = new ProgressLimiter();
+  const limiter = new ProgressLimiter(statusHoldMs);
   return controller(BatchJob)
     .owns(Job)
     .index(Node, networksIndex, networksOf)
@@ -76,8 +76,12 @@ async function reconcileBatchJob(
     nowMs: clock.now(),
   });
   if (!sameJson(status, batchJob.status)) {
+    // A queueing controller waits until a suspended Job has no active pods.
     const isProgress =
-      !refusal && !isFinished(batchJob) && sameConditionsHold(batchJob.status.conditions, status.conditions);
+      !refusal &&
+      !spec.suspend &&
+      !isFinished(batchJob) &&
+      sameConditionsHold(batchJob.status.conditions, status.conditions);
     const postponed = limiter.postpone(context, isProgress);
     if (postponed) return postponed;
     await ignoringChanges(async () => {

@@ -20,7 +20,9 @@ export function batchJobStatus(batchJob: BatchJob, status: Job['status'], nowMs:
   // The failed count includes aborted pods, which are pods that were still active when the job failed.
   const failed = (status.failed ?? 0) + (status.aborted ?? 0);
   const conditions = conditionsOf(batchJob, status, nowMs);
-  const startTime = status.startTime ?? before.startTime;
+  // A job that is suspended before its first status is written has started nevertheless, if it has created a pod.
+  const startTime =
+    status.startTime ?? before.startTime ?? (status.nextAttempts ? timestamp(nowMs) : undefined);
   const isComplete = isConditionTrue(conditions, 'Complete');
   const completionTime = before.completionTime ?? (isComplete ? timestamp(nowMs) : undefined);
   return {

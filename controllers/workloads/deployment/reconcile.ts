@@ -21,7 +21,7 @@ import {
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../../toolkit/ignoring-changes.ts';
 import { selectorIndex } from '../../toolkit/label-index.ts';
-import { ProgressLimiter, sameConditionsHold } from '../../toolkit/progress-limiter.ts';
+import { ProgressLimiter, sameConditionsHold, statusHoldMs } from '../../toolkit/progress-limiter.ts';
 import { statusBody } from '../../toolkit/writes.ts';
 import {
   adoptersOf,
@@ -75,7 +75,7 @@ const affectsRollout: Predicate<Job> = (change) =>
   );
 
 export function deploymentController(): ControllerDefinition {
-  const limiter = new ProgressLimiter();
+  const limiter = new ProgressLimiter(statusHoldMs);
   return controller(Deployment)
     .owns(ReplicaSet)
     .owns(Job, affectsRollout)
@@ -131,8 +131,7 @@ async function reconcileDeployment(
   }
   const isAtRest = deployment.spec.paused || isComplete(deployment, status);
   if (!sameJson(status, deployment.status)) {
-    const isProgress =
-      !refusal && !isAtRest && sameConditionsHold(deployment.status.conditions, status.conditions);
+    const isProgress = !refusal && !isAtRest && !stage && isOnlyProgress(deployment, status);
     const postponed = limiter.postpone(context, isProgress);
     if (postponed) return postponed;
     await ignoringChanges(() => client.updateStatus(Deployment, statusBody(deployment, status)));
@@ -146,6 +145,16 @@ async function reconcileDeployment(
     }
   const dueMs = deadlineMs(deployment, status.conditions);
   return dueMs === undefined ? undefined : { requeueAfterMs: Math.max(0, dueMs - clock.now()) };
+}
+
+/** Clients wait for the observed generation and the conditions, and must not take a Deployment for complete. */
+function isOnlyProgress(deployment: Deployment, status: Deployment['status']): boolean {
+  const { status: before } = deployment;
+  return (
+    before.observedGeneration === status.observedGeneration &&
+    !isComplete(deployment, before) &&
+    sameConditionsHold(before.conditions, status.conditions)
+  );
 }
 
 /** Returns the ReplicaSets to resize, or 'create' if the current ReplicaSet is to be created. */
@@ -217,9 +226,16 @@ async function createReplicaSet(
   const draft = newReplicaSet(deployment, sets.old, replicas);
   const { namespace, name = '' } = draft.metadata;
   try {
-    const revision = String(revisionOf(await client.create(ReplicaSet, draft)));
+    const current = await client.create(ReplicaSet, draft);
+    const revision = String(revisionOf(current));
     recordScaling(deployment, { name, from: 0, to: replicas }, context);
-    const body = statusBody(deployment, withCreatedReplicaSet(deployment, name, context.clock.now()));
+    const nowMs = context.clock.now();
+    const status = withCreatedReplicaSet(deployment, name, nowMs);
+    // The counts of a staged release or a resize depend on the job, so the next reconcile reports them.
+    const counted = isEmpty
+      ? status
+      : deploymentStatus({ ...deployment, status }, { ...sets, current }, nowMs);
+    const body = statusBody(deployment, counted);
     body.metadata.annotations = { ...body.metadata.annotations, [revisionAnnotation]: revision };
     await ignoringChanges(() => client.updateStatus(Deployment, body));
   } catch (error) {

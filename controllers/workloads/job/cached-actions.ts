@@ -14,8 +14,6 @@ import { type Action, taskName } from './plan.ts';
 /** More tasks than this are created in growing batches, so that a refused template fails cheaply. */
 const maxFirstTasks = 10;
 const maxRemembered = 10_000;
-/** The wait for the cache is limited, because an expected task never appears if another client deletes it first. */
-const maxWaitMs = 500;
 
 export interface JobAndTasks {
   job: Job;
@@ -52,8 +50,6 @@ interface Expectation {
   generation: number;
   /** A hash of the names of the tasks that are not terminating. */
   digest: string;
-  /** The monotonic time until which the controller waits for the cache. */
-  untilMs: number;
 }
 
 /**
@@ -65,22 +61,14 @@ export class ExpectedTasks {
   readonly #jobs = new RecentMap<string | undefined, Expectation>(maxRemembered);
 
   /** Call this after all `actions` have succeeded. */
-  expect({ job, tasks }: JobAndTasks, actions: readonly Action[], nowMs: number): void {
+  expect({ job, tasks }: JobAndTasks, actions: readonly Action[]): void {
     const { uid, generation = 0 } = job.metadata;
     const names = remainingNames(tasks);
     for (const action of actions) {
       if (action.type === 'create') names.add(taskName(job, action.index, action.attempt));
       if (action.type === 'delete') names.delete(action.task.metadata.name);
     }
-    this.#jobs.set(uid, { generation, digest: digestOf(names), untilMs: nowMs + maxWaitMs });
-  }
-
-  /** Returns how long to wait for the watch events of the last actions, or 0 once they have arrived. */
-  waitMs({ job, tasks }: JobAndTasks, nowMs: number): number {
-    const expected = this.#jobs.get(job.metadata.uid);
-    if (!expected || expected.untilMs <= nowMs) return 0;
-    if (digestOf(remainingNames(tasks)) === expected.digest) expected.untilMs = nowMs;
-    return expected.untilMs - nowMs;
+    this.#jobs.set(uid, { generation, digest: digestOf(names) });
   }
 
   /** Call this before acting, because an action that fails may still have taken effect. */

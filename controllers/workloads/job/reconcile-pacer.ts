@@ -1,12 +1,10 @@
 /**
- * Rate-limits the reconciles of each job, in three ways:
+ * Rate-limits the reconciles of each job, in two ways:
  *
  * - A burst of task changes is handled in one reconcile, because reconciling a job with many tasks is slow.
  * - The informer cache can lag after many writes. For example, tasks that were just created seem to be
  *   missing. If a read from the API server shows that nothing needs doing, the controller backs off to let
  *   the cache catch up.
- * - After writing a job's status, the controller waits for the watch event of that write. Reconciling the
- *   stale cached job would only cause a conflict.
  *
  * The rate limiter's state affects only timing. If the state is lost, the only cost is a few extra
  * reconciles.
@@ -26,11 +24,6 @@ const pausePerTaskMs = 0.05;
 const countingMs = { perTask: 2.5, most: 250 };
 const shortestPauseMs = 1;
 const noOpBackoff = { baseMs: 40, maxMs: 640 };
-/**
- * How long the controller waits for the watch event of its own write to a job's status. The wait is limited,
- * because the event may never arrive if the store was restored from an earlier backup.
- */
-const longestLagMs = 10_000;
 const maxRemembered = 4096;
 
 interface Pace {
@@ -58,21 +51,10 @@ export interface ReconcileSummary {
 
 export class ReconcilePacer {
   readonly #paces = new Map<string, Pace>();
-  /**
-   * For each job, its resourceVersions from just before the controller's last two status writes, which one
-   * reconcile can make. If the cache still has one of these versions, it has not seen the last write yet.
-   */
-  readonly #replaced = new Map<string, { versions: (string | undefined)[]; untilMs: number }>();
 
-  /**
-   * Returns how long to wait before reconciling the job, or 0 to proceed. `version` is the resourceVersion of
-   * the cached job. If that version predates the controller's last status write, the wait gives the cache
-   * time to catch up. `nowMs` is monotonic time.
-   */
-  pauseMs(key: string, nowMs: number, version?: string): number {
-    const replaced = this.#replaced.get(key);
-    const eventMs = version !== undefined && replaced?.versions.includes(version) ? replaced.untilMs : 0;
-    return Math.max(0, eventMs - nowMs, (this.#paces.get(key)?.notBeforeMs ?? 0) - nowMs);
+  /** Returns how long to wait before reconciling the job, or 0 to proceed. `nowMs` is monotonic time. */
+  pauseMs(key: string, nowMs: number): number {
+    return Math.max(0, (this.#paces.get(key)?.notBeforeMs ?? 0) - nowMs);
   }
 
   /** Records a finished reconcile and computes the pause before the next one. */
@@ -85,17 +67,6 @@ export class ReconcilePacer {
     if (pauseMs < shortestPauseMs) this.#paces.delete(key);
     else this.#paces.set(key, { noOpReads, notBeforeMs: nowMs + pauseMs });
     if (this.#paces.size > maxRemembered) this.#prune(nowMs);
-  }
-
-  /**
-   * Call this after writing a job, to delay its next reconcile until the informer cache has seen the write.
-   * `version` is the job's resourceVersion from before the write. As long as the cached job has that version,
-   * the cache is stale. `nowMs` is monotonic time.
-   */
-  noteWrite(key: string, version: string, nowMs: number): void {
-    if (this.#replaced.size >= maxRemembered) this.#replaced.clear();
-    const versions = [version, this.#replaced.get(key)?.versions[0]];
-    this.#replaced.set(key, { versions, untilMs: nowMs + longestLagMs });
   }
 
   #prune(nowMs: number): void {

@@ -34,11 +34,13 @@ import { listAllPages } from '../../../client/list-pages.ts';
 import type { FairTurns } from '../../../lib/fair-turns.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { labelIndex, labelKeysOf, possiblySelected } from '../../toolkit/label-index.ts';
-import { ProgressLimiter, sameConditionsHold, sooner } from '../../toolkit/progress-limiter.ts';
+import { ProgressLimiter, sameConditionsHold, sooner, statusHoldMs } from '../../toolkit/progress-limiter.ts';
+import { unlessOnlyUsage } from '../../toolkit/usage-reports.ts';
 import { statusBody } from '../../toolkit/writes.ts';
 import { withOwnerEvents, workloadOf } from '../kubernetes/owner-events.ts';
 import { act, startJob } from './act.ts';
 import { releasesQueueCapacity } from './admission.ts';
+import { AdoptionWait } from './adoption-wait.ts';
 import { awaitedIndex, awaitedKeysOf, syncRelease, waitingJobsOf } from './after/sync-release.ts';
 import { withIndexVariables } from './batch/index-env.ts';
 import { saveOutputs } from './batch/job-outputs.ts';
@@ -67,11 +69,12 @@ const followAgainMs = 30_000;
 /** Limits the size of a list response, because parsing one blocks all controllers in the process. */
 const tasksPerPage = 5000;
 
-/** What the controller remembers between reconciles, only to save requests. */
+/** What the controller remembers between reconciles. It affects only timing and the number of requests. */
 export class JobMemory {
   readonly pacer = new ReconcilePacer();
-  readonly limiter = new ProgressLimiter();
+  readonly limiter = new ProgressLimiter(statusHoldMs);
   readonly expectedTasks = new ExpectedTasks();
+  readonly adoption = new AdoptionWait();
   readonly bulk: BulkWrites;
   readonly turns: FairTurns | undefined;
 
@@ -85,7 +88,7 @@ export function jobController(turns?: FairTurns): ControllerDefinition {
   const memory = new JobMemory(turns);
   const recent = new RecentSettings();
   return controller(Job)
-    .owns(Task)
+    .owns(Task, unlessOnlyUsage)
     .index(Task, labelIndex, labelKeysOf)
     .index(Job, typeIndex, typeOf)
     .watches(Node, jobsPerNode, affectsPlacement)
@@ -140,11 +143,11 @@ export async function reconcileJob(
   const { cache, client, clock, events, key } = context;
   const { pacer } = memory;
   memory.bulk.noteReconcile(job.metadata.namespace ?? '');
-  const pauseMs = pacer.pauseMs(key, clock.monotonicMs(), job.metadata.resourceVersion);
+  const pauseMs = pacer.pauseMs(key, clock.monotonicMs());
   if (pauseMs > 0) return { requeueAfterMs: pauseMs };
   const tasks = cache(Task).ownedBy(job);
   const labeled = isPlainWorkload(job) ? { job, tasks: labeledTasks(job, context) } : undefined;
-  const waitMs = labeled ? memory.expectedTasks.waitMs(labeled, clock.monotonicMs()) : 0;
+  const waitMs = labeled ? memory.adoption.remainingMs(labeled, clock.monotonicMs()) : 0;
   if (waitMs > 0) return { requeueAfterMs: waitMs };
   const expected = decideJob(job, { tasks, nodes: nodesFor(job, context) }, clock.now());
   const isQuiet = isSafeFromCache(job, expected);
@@ -217,7 +220,7 @@ async function actOnCached(
   memory: JobMemory,
 ): Promise<Decided | undefined> {
   const { job, decision } = cached;
-  const { uid, resourceVersion = '' } = job.metadata;
+  const { uid } = job.metadata;
   // Pods that the job does not own, such as those of an earlier job, may hold the task names that the decision chose.
   if (cached.tasks.some((task) => controllerOf(task)?.uid !== uid)) return undefined;
   if (memory.expectedTasks.allows(cached, decision.actions)) return execute(cached, context, memory);
@@ -227,8 +230,7 @@ async function actOnCached(
     () => undefined,
   );
   if (!started) return undefined;
-  memory.expectedTasks.expect(cached, decision.actions, context.clock.monotonicMs());
-  memory.pacer.noteWrite(context.key, resourceVersion, context.clock.monotonicMs());
+  memory.expectedTasks.expect(cached, decision.actions);
   return { job: started, decision: { ...decision, status: started.status } };
 }
 
@@ -254,7 +256,7 @@ async function actOnLive(
 async function execute(
   { job, tasks, decision }: JobAndTasks & Decided,
   context: ReconcileContext,
-  { expectedTasks, bulk, pacer }: JobMemory,
+  { expectedTasks, bulk }: JobMemory,
 ): Promise<Decided> {
   try {
     requirePreviousRunEnded({ job, tasks }, decision.actions);
@@ -265,12 +267,8 @@ async function execute(
       events,
       bulk,
     });
-    if (job.spec.update.replicaSets)
-      expectedTasks.expect({ job, tasks }, decision.actions, context.clock.monotonicMs());
+    if (job.spec.update.replicaSets) expectedTasks.expect({ job, tasks }, decision.actions);
     if (written === job) return { job, decision };
-    const { resourceVersion = '' } = job.metadata;
-    if (written.metadata.resourceVersion !== resourceVersion)
-      pacer.noteWrite(context.key, resourceVersion, context.clock.monotonicMs());
     const { nextAttempts } = written.status;
     const status = needsUnusedNames(job) ? { ...decision.status, nextAttempts } : written.status;
     return { job: written, decision: { ...decision, status } };
@@ -301,18 +299,13 @@ async function readLive({ metadata }: Job, client: Client): Promise<{ job: Job; 
 async function conclude(
   { job, decision: { status, requeueAfterMs } }: Decided,
   { client, clock, events, key }: ReconcileContext,
-  { pacer, limiter }: JobMemory,
+  { limiter }: JobMemory,
 ): Promise<Result | undefined> {
   const result = requeueAfterMs === undefined ? undefined : { requeueAfterMs };
-  if (!sameJson(status, job.status)) {
+  if (!isStored(status, job)) {
     const postponed = limiter.postpone({ key, clock }, isOnlyProgress(job, status));
     if (postponed) return sooner(postponed, result);
-    const { resourceVersion = '' } = job.metadata;
     const written = await writeStatus({ ...job, status }, client);
-    // Wait for the status write to reach the cache only if it changed the job. A write that changes nothing
-    // produces no watch event.
-    if (written && written.metadata.resourceVersion !== resourceVersion)
-      pacer.noteWrite(key, resourceVersion, clock.monotonicMs());
     // If a batch/v1 Job owns this Gantry Job, do not record an event for the completion or failure. The
     // batch/v1 Job records such an event itself. Events of both objects are listed under job/NAME, so the
     // user would see a duplicate.
@@ -324,18 +317,26 @@ async function conclude(
   return result;
 }
 
+/** The API server drops an empty `completedIndexes`. */
+function isStored(status: Job['status'], job: Job): boolean {
+  return sameJson({ completedIndexes: '', ...status }, { completedIndexes: '', ...job.status });
+}
+
 /** Returns whether the status write may be postponed, because it only reports progress that no rollout waits for. */
 export function isOnlyProgress(job: Job, status: Job['status']): boolean {
   const { spec, status: before } = job;
   const ownConditions = ({ conditions = [] }: Job['status']): Condition[] =>
     conditions.filter(({ type }) => !kstatusTypes.includes(type));
-  if (!isPlainWorkload(job) || spec.update.release || before.startTime !== status.startTime) return false;
+  if (!isPlainWorkload(job) || spec.update.release || spec.suspend || before.startTime !== status.startTime)
+    return false;
   if (!sameConditionsHold(ownConditions(before), ownConditions(status))) return false;
   // Never postpone a changed problem or outage: its cause cannot be recomputed once the task has been replaced.
   if (!sameJson(before.outages, status.outages) || before.problem?.reason !== status.problem?.reason)
     return false;
   if (spec.update.replicaSets)
-    return isUpdating(status) && spec.update.replicaSets.some(({ replicas }) => replicas > 0);
+    return (
+      isUpdating(before) && isUpdating(status) && spec.update.replicaSets.some(({ replicas }) => replicas > 0)
+    );
   return !isFinished(job) && status.succeeded === before.succeeded && status.failed === before.failed;
 }
 

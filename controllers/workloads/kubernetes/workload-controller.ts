@@ -19,6 +19,7 @@ import {
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { selectorIndex } from '../../toolkit/label-index.ts';
+import { unlessOnlyUsage } from '../../toolkit/usage-reports.ts';
 import { statusBody } from '../../toolkit/writes.ts';
 import { affectsPlacement } from '../job/node-watch.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
@@ -88,7 +89,7 @@ export function workloadController<T extends Workload>(
   return builder
     .owns(Job)
     .index(Node, networksIndex, networksOf)
-    .watches(Task, ownersOfJob(resource))
+    .watches(Task, ownersOfJob(resource), unlessOnlyUsage)
     .index(ControllerRevision, ownerlessIndex, ownerlessIn)
     .index(resource, selectorIndex, workloadSelectorKeys)
     .index(Task, madeForIndex, madeFor)

@@ -26,7 +26,8 @@ import {
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { selectorIndex } from '../../toolkit/label-index.ts';
-import { ProgressLimiter, sameConditionsHold, sooner } from '../../toolkit/progress-limiter.ts';
+import { ProgressLimiter, sameConditionsHold, sooner, statusHoldMs } from '../../toolkit/progress-limiter.ts';
+import { unlessOnlyUsage } from '../../toolkit/usage-reports.ts';
 import { statusBody } from '../../toolkit/writes.ts';
 import { currentReplicaSet } from '../deployment/revisions.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
@@ -57,7 +58,7 @@ const affectsJob: Predicate<Deployment> = (change) =>
 
 function controllerFor<T extends Replicated>(resource: Resource<T>, name: string): ControllerDefinition {
   const pacer = new ReconcilePacer();
-  const limiter = new ProgressLimiter();
+  const limiter = new ProgressLimiter(statusHoldMs);
   const builder = controller(resource)
     .index(Node, networksIndex, networksOf)
     .reads(Deployment)
@@ -69,9 +70,9 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
     .index(Task, orphansIndex, orphansOf)
     .owns(Job)
     .watches(Job, setsOfJob(resource.kind))
-    .watches(Task, setsOfTask(resource));
+    .watches(Task, setsOfTask(resource), unlessOnlyUsage);
   if (resource.kind === ReplicaSet.kind) builder.watches(Deployment, activeSetsOf, affectsJob);
-  return builder.options({ ...workloadOptions, name }).reconcileKey(async (key, context) => {
+  const definition = builder.options({ ...workloadOptions, name }).reconcileKey(async (key, context) => {
     const { cache, clock } = context;
     const pauseMs = pacer.pauseMs(key, clock.monotonicMs());
     if (pauseMs > 0) return { requeueAfterMs: pauseMs };
@@ -82,6 +83,11 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
     pacer.note(key, { tasks: set.status.replicas, isQuiet: true, isNoOp: false, nowMs: clock.monotonicMs() });
     return result;
   });
+  const sharedObject = (key: string, caches: Caches): Job | undefined => {
+    const set = caches.cache(resource).get(key);
+    return set ? jobOf(set, caches) : caches.cache(Job).by(workloadIndex, `${resource.kind}/${key}`)[0];
+  };
+  return { ...definition, sharedObject };
 }
 
 async function reconcileSet<T extends Replicated>(
@@ -118,7 +124,11 @@ async function reconcileSet<T extends Replicated>(
 }
 
 /** A rollout takes its next step when pods become available or are gone, so those changes are not postponed. */
-function isOnlyProgress({ spec, status: before }: Replicated, status: Replicated['status']): boolean {
+function isOnlyProgress(set: Replicated, status: Replicated['status']): boolean {
+  const { spec, status: before } = set;
+  // Clients wait for the observed generation of the object that they changed.
+  if (controllerOf(set)?.kind !== Deployment.kind && status.observedGeneration !== before.observedGeneration)
+    return false;
   return (
     status.replicas >= before.replicas &&
     status.availableReplicas === (before.availableReplicas ?? 0) &&

@@ -22,3 +22,11 @@ test('a busy namespace does not delay the progress of another', () => {
   expect(limiter.postpone({ key: 'busy/web', clock }, true)).toBeDefined();
   expect(limiter.postpone({ key: 'quiet/web', clock }, true)).toBeUndefined();
 });
+
+test('a hold applies without a burst, and further progress does not extend it', async () => {
+  const [limiter, context] = [new ProgressLimiter(1000), { key: 'web', clock: new VirtualClock() }];
+  expect(limiter.postpone(context, true)).toEqual({ requeueAfterMs: 1000 });
+  await context.clock.advance(600);
+  expect(limiter.postpone(context, true)).toEqual({ requeueAfterMs: 400 });
+  expect(limiter.postpone(context, false)).toBeUndefined();
+});

@@ -10,6 +10,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseRanges } from '../../../../api/kinds/jobs/index-ranges.ts';
 import { settle } from '../../../../client/testing/until.ts';
+import { statusHoldMs } from '../../../../controllers/toolkit/progress-limiter.ts';
 import { batchJobController } from '../../../../controllers/workloads/batch-job/reconcile.ts';
 import { daemonSetController } from '../../../../controllers/workloads/daemon-set/reconcile.ts';
 import { deploymentController } from '../../../../controllers/workloads/deployment/reconcile.ts';
@@ -104,7 +105,8 @@ async function compare(
   const step = async (what: string, act: (side: Side) => Promise<unknown>): Promise<boolean> => {
     const before = state;
     await act(ours);
-    await settle(clock, [runtime], { quietMs: 1000, stepMs: 50 });
+    // Progress passes through two controllers, and each holds it back.
+    await settle(clock, [runtime], { quietMs: 1000 + 2 * statusHoldMs, stepMs: 50 });
     state = await ours.snapshot();
     // Kubernetes may have passed through the previous state on its way to another one.
     if (what !== 'create') expect(before, log.join('\n')).toEqual(await waitFor(before, readTheirs));

@@ -359,6 +359,7 @@ test('an orphaned pod is adopted, and a pod that loses its labels is released an
     cluster.client.patch(Task, taken!.metadata, { type: 'merge', body: { metadata } });
   await change({ ownerReferences: null });
   await cluster.until(async () => (await owner()) === had);
+  expect(await pods()).toHaveLength(2);
   await change({ labels: null });
   await cluster.until(async () => (await owner()) === undefined && (await pods()).length === 3);
 });

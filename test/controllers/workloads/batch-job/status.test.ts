@@ -10,3 +10,9 @@ test.each(['Complete', 'Failed'])('a resumed Job that is %s at once is no longer
   expect(conditionOf(conditions, 'Suspended')).toMatchObject({ status: 'False', reason: 'JobResumed' });
   expect(conditionOf(conditions, type)?.status).toBe('True');
 });
+
+test('a Job that created a pod has a startTime, even if it is suspended before its first status', () => {
+  const job = { spec: { suspend: true }, status: {} } as never;
+  expect(batchJobStatus(job, {}, 0).startTime).toBeUndefined();
+  expect(batchJobStatus(job, { nextAttempts: '0:1' }, 0).startTime).toBeDefined();
+});

@@ -316,21 +316,11 @@ test('a lost task that reports again just before its deletion is not duplicated'
   expect(await plane.taskNames()).toEqual(['web-0-0']);
 });
 
-test('the controller skips a status write that would conflict because its cache is stale', async () => {
-  const job = await createJob({ type: 'Service', replicas: 1, suspend: true });
-  const verbs: string[] = [];
-  const client = interceptClient(plane.client, {
-    call: ({ verb }, proceed) => {
-      verbs.push(verb);
-      return proceed();
-    },
-  });
-  const memory = new JobMemory();
-  await reconcileOnce(job, [], memory, client);
-  await reconcileOnce(job, [], memory, client);
-  expect(verbs).toEqual(['updateStatus']);
-  await reconcileOnce(await plane.client.get(Job, web), [], memory, client);
-  expect(verbs).toEqual(['updateStatus']);
+test('the controller does not write the unchanged status of a batch job', async () => {
+  await reconcileOnce(await createJob({ suspend: true }), [], new JobMemory());
+  const { client, calls } = new FaultyClient(plane.client);
+  await reconcileOnce(await plane.client.get(Job, web), [], new JobMemory(), client);
+  expect(calls).toEqual([]);
 });
 
 test('a job is still reconciled after a restore of the store discards its latest status', async () => {

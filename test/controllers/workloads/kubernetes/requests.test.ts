@@ -6,6 +6,7 @@ import { isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { type ClientCall, interceptClient } from '../../../../client/client-interceptor.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
 import { verticalAutoscalerController } from '../../../../controllers/autoscaling/vertical-autoscaler/reconcile.ts';
+import { statusHoldMs } from '../../../../controllers/toolkit/progress-limiter.ts';
 import { batchJobController } from '../../../../controllers/workloads/batch-job/reconcile.ts';
 import { deploymentController } from '../../../../controllers/workloads/deployment/reconcile.ts';
 import { isOnlyProgress, jobController } from '../../../../controllers/workloads/job/reconcile.ts';
@@ -151,4 +152,26 @@ test('a Deployment scales correctly although the cache never shows its tasks', a
     });
   }
   expect(cluster.created.size).toBe(3);
+});
+
+test('neither a rollout nor its observed generation waits for postponed progress', async () => {
+  const { client, clock } = cluster.api;
+  await cluster.runControllers(controllers());
+  await createDeployment();
+  await rolledOut();
+  for (const spec of [{ template: { spec: { containers: containersOf('v2') } } }, { replicas: 1 }]) {
+    const startMs = clock.monotonicMs();
+    await client.patch(Deployment, key, { type: 'merge', body: { spec } });
+    await rolledOut();
+    expect(clock.monotonicMs() - startMs).toBeLessThan(statusHoldMs);
+  }
+  cluster.fails = () => true;
+  const { metadata } = await client.patch(Deployment, key, {
+    type: 'merge',
+    body: { spec: { replicas: 2 } },
+  });
+  await cluster.api.until(
+    async () => (await client.get(Deployment, key)).status.observedGeneration === metadata.generation,
+    { limitMs: statusHoldMs / 2 },
+  );
 });
