@@ -7,19 +7,13 @@ import type { Measure } from './meter.ts';
 
 type Budget = Partial<Record<Measure, number>>;
 
+const noWaste: Budget = { conflicts: 0, 'empty writes': 0 };
+
 const budgets: Record<string, Budget> = {
-  deployment: {
-    conflicts: 0,
-    'empty writes': 0,
-    writes: 103,
-    deliveries: 131,
-    reconciles: 155,
-    reads: 1,
-    'slice changes': 13,
-  },
-  job: { conflicts: 0, 'empty writes': 1, writes: 17, deliveries: 22, reconciles: 21 },
-  'idle-node': { conflicts: 0, 'empty writes': 6, writes: 18, deliveries: 12 },
-  'usage-reports': { conflicts: 0, 'empty writes': 0, writes: 3, deliveries: 6, reconciles: 11 },
+  deployment: { ...noWaste, writes: 76, reads: 1, reconciles: 115, deliveries: 94, 'slice changes': 9 },
+  job: { ...noWaste, writes: 12, reads: 0, reconciles: 15, deliveries: 16, 'slice changes': 0 },
+  'idle-node': { ...noWaste, writes: 13, reads: 0, reconciles: 0, deliveries: 13 },
+  'usage-reports': { ...noWaste, writes: 3, reads: 0, reconciles: 0, deliveries: 6 },
 };
 
 let simulator: Simulator;
@@ -28,8 +22,8 @@ beforeAll(async () => {
 });
 afterAll(() => simulator.close());
 
-async function expectWithin(budget: Budget, seed: number, steps: string[]): Promise<void> {
-  const { failure, counts } = await simulator.run({ seed, steps });
+async function expectWithin(budget: Budget, steps: string[]): Promise<void> {
+  const { failure, counts } = await simulator.run({ seed: 1, steps });
   expect(failure).toBeUndefined();
   expect(Object.keys(counts).join()).toMatch(/\bwrites: /);
   for (const [measure, limit] of Object.entries(budget)) {
@@ -41,5 +35,9 @@ async function expectWithin(budget: Budget, seed: number, steps: string[]): Prom
 }
 
 test.each(Object.entries(budgets))('the cost of "%s" is within its budget', (subject, budget) =>
-  expectWithin(budget, 1, ['cluster nodes=0 latencyMs=2', `cost ${subject}`]),
+  expectWithin(budget, ['cluster nodes=0 latencyMs=2', `cost ${subject}`]),
+);
+
+test.each(['deployment', 'job'])('late watch events waste no write of a %s', (subject) =>
+  expectWithin(noWaste, ['cluster nodes=0 latencyMs=2 watchLagMs=60', `cost ${subject}`]),
 );

@@ -13,6 +13,8 @@ function latencyMs(): number {
 }
 
 export class Link {
+  /** Added to the latency of each message. */
+  extraMs = 0;
   readonly #from: Host;
   readonly #to: Process;
   readonly #isStalled: (() => boolean) | undefined;
@@ -27,7 +29,7 @@ export class Link {
   /** Runs `message` in the receiving process once it has arrived there. */
   send(message: () => unknown): void {
     if (this.#to.isAlive && this.#messages.push(message) === 1)
-      this.#to.after(latency.fixedMs ?? latencyMs(), () => this.#deliver());
+      this.#to.after((latency.fixedMs ?? latencyMs()) + this.extraMs, () => this.#deliver());
   }
 
   /** Drops the messages that have not arrived. */

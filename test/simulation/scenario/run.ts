@@ -51,9 +51,10 @@ export async function runScenario({ seed, steps, isTraced }: Scenario): Promise<
   const history = createHash('sha256');
   const wordsOf = (verb: string) => steps.find((step) => step.startsWith(`${verb} `))?.split(' ') ?? [];
   const error = await kernel.run(seed, async () => {
-    const { servers = 1, nodes = 3, latencyMs } = settingsIn(wordsOf('cluster'));
+    const { servers = 1, nodes = 3, latencyMs, watchLagMs = 0 } = settingsIn(wordsOf('cluster'));
     latency.fixedMs = latencyMs === undefined ? undefined : Number(latencyMs);
     const world = new World({ servers: Number(servers), nodes: Number(nodes) });
+    world.network.watchLagMs = Number(watchLagMs);
     const users = new Users(world);
     world.objects.onCommit.push((changes) => {
       for (const change of changes) {

@@ -124,7 +124,9 @@ export class Machine extends SupervisedHost {
         driverReason: 'simulated',
       },
       observe: async () => ({
-        conditions: [{ type: taskNetworksCondition, status: 'True', reason: 'Simulated', message: '' }],
+        conditions: [
+          { type: taskNetworksCondition, status: 'True', reason: 'Simulated', message: 'simulated' },
+        ],
         images: [],
         volumeTypes: nodeVolumeTypes(facts),
       }),

@@ -58,6 +58,8 @@ export class Network {
   stalls: Stall[] = [];
   /** The probabilities that any write loses its response, and that any watch is held back for another second. */
   noise = { loss: 0, lag: 0 };
+  /** How much longer than a response a watch event takes. */
+  watchLagMs = 0;
 
   /** Returns a client for the calling process. */
   client(user: User): HttpClient {
@@ -139,6 +141,7 @@ class Exchange {
     let isOpen = false;
     const isStalled = () => isOpen && path.includes('watch=true') && network.isStalled(this.#client, path);
     this.#down = new Link(endpoint.host, this.#client, isStalled);
+    if (path.includes('watch=true')) this.#down.extraMs = network.watchLagMs;
     const deadline = this.#client.after(deadlineMs, () =>
       this.#close(new ApiError('Timeout', 'no response in time')),
     );
