@@ -8,6 +8,7 @@ import { controlPlanePath, serverPath } from '../kinds/control-plane/control-pla
 import { clustersPath } from '../kinds/fleet/member-state.ts';
 import { controllersStatusPath } from '../kinds/health/evidence.ts';
 import { registryRoot } from '../kinds/images/registry-names.ts';
+import { taskNamesPath } from '../kinds/services/task-names.ts';
 import { namespaceRestorePath, restorePath } from '../meta/restore-report.ts';
 import { loginPath, type RequestAttributes } from './access/authorize.ts';
 import {
@@ -23,6 +24,7 @@ import { handleBackup, handleRestore } from './backup/backup-endpoints.ts';
 import { handleSecretKeys, isKeyExchange, secretKeysContentPath } from './backup/secret-key-endpoints.ts';
 import type { Backend } from './call.ts';
 import { controllersStatus } from './computed/component-statuses.ts';
+import { handleTaskNames, taskNamesPermission } from './computed/task-names.ts';
 import { handleControlPlane } from './control-plane/control-plane-endpoints.ts';
 import type { ApiDocuments } from './discovery/api-documents.ts';
 import { secretKeysPath } from './encryption/secret-keys.ts';
@@ -172,6 +174,11 @@ export const nonResourceRoutes: readonly NonResourceRoute[] = [
     paths: ['/measurements'],
     permission: measurementsPermission,
     handle: ({ backend }, authenticated) => handleMeasurements(backend, authenticated),
+  },
+  {
+    paths: [taskNamesPath],
+    permission: taskNamesPermission,
+    handle: ({ backend }, authenticated) => handleTaskNames(backend, authenticated),
   },
   {
     paths: [registryRoot, `${registryRoot}/*`],

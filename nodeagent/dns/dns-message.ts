@@ -13,8 +13,10 @@ import {
   RECURSION_DESIRED,
   TRUNCATED_RESPONSE,
 } from 'dns-packet';
+import { isNameKey, type NameKey } from '../../api/kinds/services/task-names.ts';
 import { tryOrUndefined } from '../../lib/errors.ts';
 import type { Forwarder, Transport } from './forwarder.ts';
+import type { TaskNameLookups } from './task-name-lookups.ts';
 import { answerFromZone, type ZoneAnswer, type ZoneOptions, type Question as ZoneQuestion } from './zone.ts';
 
 /** The maximum UDP payload size. DNS Flag Day recommends 1232 bytes, which avoids fragmentation. */
@@ -26,16 +28,20 @@ const codes = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REF
 export interface ResolverOptions {
   zone: ZoneOptions;
   forwarder: Forwarder;
+  taskNames?: Pick<TaskNameLookups, 'lookUp' | 'slicesFor'>;
+  /** The address of the client. */
+  from?: string;
   /** If false, names outside the cluster are refused, so that the client asks its next nameserver. */
   isRecursive?: boolean;
 }
 
 /** Returns the response to a DNS message, or undefined if no response should be sent. */
 export async function answerMessage(
-  { zone, forwarder, isRecursive = true }: ResolverOptions,
+  options: ResolverOptions,
   message: Buffer,
   transport: Transport,
 ): Promise<Buffer | undefined> {
+  const { forwarder, isRecursive = true } = options;
   if (message.length < headerLength) return undefined;
   const flags = message.readUInt16BE(2);
   // Ignore responses. Replying to one could start an endless loop between two servers.
@@ -44,7 +50,7 @@ export async function answerMessage(
   const query = readQuery(message);
   const question = query?.questions?.[0];
   if (!query || !question || query.questions?.length !== 1) return errorResponse(message, codes.FORMERR);
-  const answer = answerFromZone(zone, question);
+  const answer = await answerFromCluster(options, question);
   if (!answer && !isRecursive)
     return encode({
       ...query,
@@ -54,7 +60,23 @@ export async function answerMessage(
     });
   if (!answer)
     return (await forwarder.forward(message, transport)) ?? encodeAnswer(query, failure, transport);
-  return encodeAnswer(query, await withAliases(answer, question.type, { zone, forwarder }), transport);
+  return encodeAnswer(query, await withAliases(answer, question.type, options), transport);
+}
+
+/** Answers from the cluster's zones, after looking up the task names that the answer depends on, if any. */
+async function answerFromCluster(
+  { zone, taskNames, from = '' }: ResolverOptions,
+  question: ZoneQuestion,
+): Promise<ZoneAnswer | undefined> {
+  let needed: NameKey | undefined;
+  const recordKey = (key: NameKey): [] => {
+    if (isNameKey(key)) needed = key;
+    return [];
+  };
+  const answer = answerFromZone({ ...zone, lookedUp: recordKey }, question);
+  if (needed === undefined || !taskNames) return answer;
+  await taskNames.lookUp(needed, from);
+  return answerFromZone({ ...zone, lookedUp: (key) => taskNames.slicesFor(key) }, question);
 }
 
 const failure: ZoneAnswer = { code: 'SERVFAIL', answers: [], additionals: [], authorities: [] };
@@ -81,18 +103,14 @@ const maxAliases = 8;
  * SERVFAIL if the chain cannot be resolved fully, because a client would read a partial answer as "no
  * address".
  */
-async function withAliases(
-  answer: ZoneAnswer,
-  type: string,
-  { zone, forwarder }: ResolverOptions,
-): Promise<ZoneAnswer> {
+async function withAliases(answer: ZoneAnswer, type: string, options: ResolverOptions): Promise<ZoneAnswer> {
   if (type === 'CNAME') return answer;
   let { alias } = answer;
   const answers = [...answer.answers];
   for (let followed = 0; alias !== undefined; followed++) {
     if (followed === maxAliases) return failure;
-    const own = answerFromZone(zone, { type, name: alias });
-    const next = own ?? (await queryUpstream(forwarder, { type, name: alias }));
+    const own = await answerFromCluster(options, { type, name: alias });
+    const next = own ?? (await queryUpstream(options.forwarder, { type, name: alias }));
     answers.push(...next.answers);
     if (next.code !== 'NOERROR' || next.alias === undefined) return { ...next, answers };
     alias = next.alias;

@@ -106,7 +106,7 @@ export class DnsServer {
   ): Promise<void> {
     try {
       const isRecursive = !this.#options.hasOwnResolvers?.(from);
-      const answer = await answerMessage({ ...this.#options, isRecursive }, message, transport);
+      const answer = await answerMessage({ ...this.#options, isRecursive, from }, message, transport);
       if (answer) reply(answer);
     } catch (error) {
       this.#options.logger.warn({ err: error }, 'failed to respond to a DNS query');

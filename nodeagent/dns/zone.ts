@@ -1,6 +1,6 @@
 /**
- * Resolves cluster DNS names. The result depends only on the node's view of Services. These names are
- * supported:
+ * Resolves cluster DNS names. The result depends only on the node's view of Services and tasks. These names
+ * are supported:
  *
  *    <service>.<ns>.svc.<zone>          the cluster IP, or the endpoints of a headless Service
  *    <host>.<service>.<ns>.svc.<zone>   one endpoint, by host name or by address (10-0-0-7)
@@ -21,6 +21,7 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint, EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import { hostAliasesAnnotation, serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
+import type { NameKey } from '../../api/kinds/services/task-names.ts';
 import { withinShares } from '../../api/kinds/services/traffic-share.ts';
 import { hostAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
 import { groupBy } from '../../lib/group-by.ts';
@@ -46,6 +47,8 @@ export interface ServiceNames {
 
 export interface ZoneOptions {
   names: ServiceNames;
+  /** Returns the task names that `names` lacks, or undefined if the API server has not answered for the key. */
+  lookedUp?: (key: NameKey) => readonly EndpointSlice[] | undefined;
   /** The DNS zones, such as `cluster.local` and `dev`. */
   zones: readonly string[];
   /**
@@ -86,13 +89,14 @@ export function answerFromZone(options: ZoneOptions, { type, name }: Question): 
   const zone = options.zones.find((each) => lowered === each || lowered.endsWith(`.${each}`));
   if (zone === undefined) return undefined;
   const labels = lowered === zone ? [] : lowered.slice(0, -zone.length - 1).split('.');
-  if (zone !== kubernetesZone && !isClusterName(options.names, labels)) return undefined;
-  if (!options.names.isKnown) return { ...nothing, code: 'SERVFAIL' };
+  if (zone !== kubernetesZone && !isClusterName(options, labels)) return undefined;
+  if (!options.names.isKnown) return failure;
   return negative(zone, answerLabels(options, { type, name, labels, zone }));
 }
 
 const nothing: ZoneAnswer = { code: 'NOERROR', answers: [], additionals: [], authorities: [] };
 const unknown: ZoneAnswer = { ...nothing, code: 'NXDOMAIN' };
+const failure: ZoneAnswer = { ...nothing, code: 'SERVFAIL' };
 
 interface ZoneQuery extends Question {
   labels: string[];
@@ -122,9 +126,24 @@ const isRoot = (label: string | undefined): label is Root =>
  * Checking the DNS zone is not enough. The zone is named after the cluster, and that name may also be a
  * public top-level domain. For example, in a cluster named `dev`, `www.svc.dev` may be a public name.
  */
-function isClusterName(names: ServiceNames, labels: readonly string[]): boolean {
+function isClusterName(options: ZoneOptions, labels: readonly string[]): boolean {
   const [namespace = '', root] = labels.slice(-2);
-  return isRoot(root) && (labels.length > 2 || names.hasNames(namespace));
+  return isRoot(root) && (labels.length > 2 || hasNames(options, namespace, root));
+}
+
+function hasNames({ names, lookedUp }: ZoneOptions, namespace: string, root: Root): boolean {
+  // Search domains turn every unknown short name into `NAME.svc`, which must cause no lookup.
+  return names.hasNames(namespace) || (root !== 'svc' && !!lookedUp?.(`namespace/${namespace}`)?.length);
+}
+
+/** Returns undefined if the node cannot tell whether the job exists. */
+function slicesOfJob(
+  { names, lookedUp }: ZoneOptions,
+  namespace: string,
+  job: string,
+): readonly EndpointSlice[] | undefined {
+  const published = names.slicesOfJob(namespace, job);
+  return published.length > 0 || !lookedUp ? published : lookedUp(`job/${namespace}/${job}`);
 }
 
 function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
@@ -141,7 +160,7 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
   const name = labels.pop();
   // Return NXDOMAIN for an unknown namespace. Some resolvers take an empty NOERROR as final and skip the
   // remaining search domains.
-  if (name === undefined) return options.names.hasNames(namespace) ? nothing : unknown;
+  if (name === undefined) return hasNames(options, namespace, root) ? nothing : unknown;
   if (root === 'pod') return labels.length === 0 ? writtenAddress(asked, name) : unknown;
   const port = portOf(labels);
   const host = labels.pop();
@@ -149,10 +168,12 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
   const service = root === 'svc' ? options.names.service(namespace, name) : undefined;
   if (service?.spec.type === 'ExternalName' && host === undefined && !port)
     return aliasAnswer(asked.name, service.spec.externalName ?? '');
+  const ofJob = root === 'task' ? slicesOfJob(options, namespace, name) : [];
+  if (!ofJob) return failure;
   const all =
     root === 'svc'
       ? service && serviceTargets(options, service).filter(({ task = '' }) => task.startsWith(taskPrefix))
-      : readyTargets(ofOneFamily(options.names.slicesOfJob(namespace, name)), options.random);
+      : readyTargets(ofOneFamily(ofJob), options.random);
   // Return an empty answer. After NXDOMAIN, resolvers would retry `db.internal` as Service db in namespace `internal`.
   if (composeName && all?.length === 0) return nothing;
   if (!all || (all.length === 0 && (!service || isHeadless(service)))) return unknown;
@@ -368,22 +389,24 @@ function answerReverse(
  * the endpoint's task. Headless Services come first, because most clients use only the first name, and a
  * StatefulSet's pod takes its own name from such a Service.
  */
-function namesAt({ names }: ZoneOptions, address: string): string[] {
+function namesAt({ names, lookedUp }: ZoneOptions, address: string): string[] {
   const service = names.serviceAt(address)?.metadata;
   if (service) return [`${service.name}.${service.namespace}.svc.${kubernetesZone}`];
   const rank = ({ metadata: { namespace = '', labels = {} } }: EndpointSlice): number =>
     isHeadless(names.service(namespace, labels[serviceNameLabel] ?? '')) ? 0 : 1;
   const slices = [...names.slicesAt(address)].sort((left, right) => rank(left) - rank(right));
-  const below = (label: string, root: string): string[] =>
-    slices.flatMap(({ metadata: { labels = {}, namespace }, endpoints, ports }) =>
+  const below = (among: readonly EndpointSlice[], label: string, root: string): string[] =>
+    among.flatMap(({ metadata: { labels = {}, namespace }, endpoints, ports }) =>
       endpoints
         .filter((endpoint) => labels[label] !== undefined && isReady(endpoint))
         .map((endpoint) => targetOf(endpoint, ports))
         .filter((place) => place.address === address)
         .map(({ host }) => `${host}.${labels[label]}.${namespace}.${root}.${kubernetesZone}`),
     );
-  const ofServices = below(serviceNameLabel, 'svc');
-  return [...new Set(ofServices.length > 0 ? ofServices : below(jobNameLabel, 'task'))];
+  const ofServices = below(slices, serviceNameLabel, 'svc');
+  if (ofServices.length > 0) return [...new Set(ofServices)];
+  const others = (isIP(address) && lookedUp?.(`address/${address}`)) || [];
+  return [...new Set(below([...slices, ...others], jobNameLabel, 'task'))];
 }
 
 function apex({ type, name, zone }: ZoneQuery): ZoneAnswer {
@@ -392,7 +415,9 @@ function apex({ type, name, zone }: ZoneQuery): ZoneAnswer {
 
 /** Adds the SOA record to an empty response, which tells the client how long to cache the negative result. */
 function negative(zone: string, answer: ZoneAnswer): ZoneAnswer {
-  return answer.answers.length > 0 ? answer : { ...answer, authorities: [authority(zone)] };
+  return answer.answers.length > 0 || answer === failure
+    ? answer
+    : { ...answer, authorities: [authority(zone)] };
 }
 
 function authority(zone: string): Extract<Answer, { type: 'SOA' }> {

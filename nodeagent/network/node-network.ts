@@ -316,6 +316,7 @@ export class NodeNetwork {
         hasVirtualIps: () => this.hasVirtualIps,
         random: systemRandom,
       },
+      taskNames: this.data.taskNames,
       forwarder: upstreamOf(this.#options, clock),
       hasOwnResolvers: (client: string) =>
         this.#options

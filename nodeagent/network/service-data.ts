@@ -16,6 +16,7 @@ import { canonicalAddress } from '../../lib/ip-address.ts';
 import { Loop } from '../../lib/loop.ts';
 import { readCachedState, writeState } from '../../lib/state-file.ts';
 import { type LocalDns, localDnsSlices } from '../dns/local-endpoints.ts';
+import { TaskNameLookups } from '../dns/task-name-lookups.ts';
 import type { ServiceNames } from '../dns/zone.ts';
 import type { ApiPartOptions } from '../part-options.ts';
 
@@ -47,6 +48,8 @@ const closedTo = 'closed';
 const byAddress = 'address';
 
 export class ServiceData implements ServiceNames {
+  /** The task names that are in no EndpointSlice. */
+  readonly taskNames: TaskNameLookups;
   readonly #services: Informer<Service>;
   readonly #slices: Informer<EndpointSlice>;
   readonly #file: string;
@@ -64,6 +67,7 @@ export class ServiceData implements ServiceNames {
   constructor({ client, directory, localDns, logger, clock }: ServiceDataOptions) {
     this.#file = join(directory, 'services.json');
     this.#localDns = localDns;
+    this.taskNames = new TaskNameLookups({ client, directory, logger, clock });
     this.#services = new Informer({ client, resource: Service, logger, clock });
     this.#slices = new Informer({ client, resource: EndpointSlice, logger, clock });
     for (const cache of [this.#services, this.#slices]) cache.onChange(() => (this.#isCopied = false));
@@ -81,13 +85,19 @@ export class ServiceData implements ServiceNames {
 
   async start(): Promise<void> {
     this.#copied = await this.#readCopy();
+    await this.taskNames.start();
     this.#services.start();
     this.#slices.start();
     this.#copying.start();
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#services.stop(), this.#slices.stop(), this.#copying.stop()]);
+    await Promise.all([
+      this.#services.stop(),
+      this.#slices.stop(),
+      this.#copying.stop(),
+      this.taskNames.stop(),
+    ]);
   }
 
   /**

@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { gpusHealthyCondition } from '../../api/kinds/nodes/gpus.ts';
 import { Node } from '../../api/kinds/resources.ts';
+import { nameLookupAnnotations } from '../../api/kinds/services/task-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
@@ -152,6 +153,8 @@ export class Registration {
     const { client, identity, logger } = this.#options;
     const parts = Object.entries(missingNodeFields(node, identity) ?? {});
     parts.push(['metadata', { labels: changedGpuLabels(node, identity, state) }]);
+    const annotations = nameLookupAnnotations(identity.nodeInfo.kubeletVersion, node);
+    if (annotations) parts.push(['metadata', { annotations }]);
     for (const [part, fields] of parts) {
       if (isDeepStrictEqual(fields, {}) || isDeepStrictEqual(fields, { labels: {} })) continue;
       try {
@@ -171,7 +174,12 @@ export class Registration {
 
   async #register(): Promise<Node> {
     const { client, identity, logger } = this.#options;
-    const metadata = { name: identity.name, labels: nodeLabels(identity) };
+    const annotations = nameLookupAnnotations(identity.nodeInfo.kubeletVersion);
+    const metadata = {
+      name: identity.name,
+      labels: nodeLabels(identity),
+      ...(annotations && { annotations }),
+    };
     try {
       const node = await client.create(Node, { metadata, spec: nodeSpec(identity) });
       logger.info({ node: identity.name }, 'registered the node');

@@ -95,6 +95,11 @@ export function affectsTraffic(action: Action): boolean {
   );
 }
 
+/** Returns whether an action keeps the slice and its labels, by which clients find it. */
+export function changesOnlyEndpoints(action: Action): boolean {
+  return action.do === 'update' && sameJson(action.slice.metadata.labels, action.metadata.labels);
+}
+
 function hasLabels({ labels: wanted }: SliceOwner, labels: Readonly<Record<string, string>> = {}): boolean {
   return Object.entries(wanted).every(([key, value]) => labels[key] === value);
 }

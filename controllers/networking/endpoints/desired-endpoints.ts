@@ -12,10 +12,10 @@ import { isOfWorkload } from '../../../api/kinds/pods/pod-owner.ts';
 import type { EndpointSlice, Endpoints, Service, Task } from '../../../api/kinds/resources.ts';
 import type { Endpoint, EndpointPort } from '../../../api/kinds/services/endpoint-slice.ts';
 import type { EndpointAddress } from '../../../api/kinds/services/endpoints.ts';
+import { ownPortsOf } from '../../../api/kinds/services/task-names.ts';
 import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { memberHostName, taskAddress } from '../../../api/kinds/tasks/task-address.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
-import { listeningPort } from '../../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { matchesLabels, requirementsOf } from '../../../api/meta/label-selector.ts';
 import { type Family, familyNames, familyOf } from '../../../lib/ip-address.ts';
@@ -173,16 +173,6 @@ export function manualEndpointGroups({ subsets = [] }: Endpoints): EndpointGroup
 
 function manualEndpoint({ ip, ...about }: EndpointAddress, ready: boolean): Endpoint {
   return { addresses: [ip], conditions: { ready, serving: ready, terminating: false }, ...about };
-}
-
-function ownPortsOf({ spec }: Task): EndpointPort[] {
-  return [...spec.containers, ...(spec.initContainers ?? [])].flatMap(({ ports = [] }) =>
-    ports.map((port) => ({
-      name: port.name ?? '',
-      protocol: port.protocol,
-      port: listeningPort(port, spec),
-    })),
-  );
 }
 
 /** A Service without a selector selects no tasks, because its endpoints are managed externally. */

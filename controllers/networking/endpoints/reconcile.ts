@@ -1,13 +1,21 @@
 /**
  * The endpoints controllers maintain the EndpointSlices of Services and jobs, as computed by
  * `decideEndpoints`. Service slices work as in Kubernetes. Job slices provide the DNS names of individual
- * tasks, and the API server does not list them for Kubernetes clients.
+ * tasks, and the API server does not list them for Kubernetes clients. Deployments usually need none (design 0130).
  */
 import { isMarkedLeaving } from '../../../api/kinds/disruptions/surge-replacement.ts';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
-import { EndpointSlice, Endpoints, Job, Node, Service, Task } from '../../../api/kinds/resources.ts';
+import {
+  EndpointSlice,
+  Endpoints,
+  Job,
+  Node,
+  Service,
+  Task,
+  Workflow,
+} from '../../../api/kinds/resources.ts';
 import type { EndpointPort } from '../../../api/kinds/services/endpoint-slice.ts';
 import {
   headlessLabels,
@@ -17,6 +25,8 @@ import {
   serviceNameLabel,
   sliceManagers,
 } from '../../../api/kinds/services/service-labels.ts';
+import { hasNamesOnDemand, needsPublishedNames } from '../../../api/kinds/services/task-names.ts';
+import { hostAnnotation } from '../../../api/kinds/tasks/compose-annotations.ts';
 import { taskAddresses } from '../../../api/kinds/tasks/task-address.ts';
 import { taskHostPorts } from '../../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
@@ -26,6 +36,7 @@ import {
   type ControllerDefinition,
   controller,
   generationChanged,
+  type KeyMapping,
   type Predicate,
   type ReconcileContext,
   type Result,
@@ -39,8 +50,8 @@ import {
   selectorIndex,
   selectorKeysOf,
 } from '../../toolkit/label-index.ts';
-import { ProgressLimiter } from '../../toolkit/progress-limiter.ts';
-import { affectsTraffic, decideEndpoints, type SliceOwner } from './decide.ts';
+import { ProgressLimiter, sooner } from '../../toolkit/progress-limiter.ts';
+import { affectsTraffic, changesOnlyEndpoints, decideEndpoints, type SliceOwner } from './decide.ts';
 import {
   desiredEndpointGroups,
   desiredJobEndpointGroups,
@@ -59,12 +70,15 @@ const whenEndpointFieldsChange: Predicate<Task> = (change) =>
 
 /** How long to batch changes. A reconcile reads all tasks of the Service or job, and many may change at once. */
 const gatherMs = 50;
+/** How long a change to endpoints that get no traffic waits for the next change, because every node receives each. */
+const unreadyHoldMs = 2000;
 const bySharedNode = 'node whose network it uses';
 const byPrefix = 'name prefix';
+const withEarlierAgent = 'needs published task names';
 const concurrency = 16;
 
 export function endpointsController(): ControllerDefinition {
-  const limiter = new ProgressLimiter();
+  const limiters = { prompt: new ProgressLimiter(), held: new ProgressLimiter(unreadyHoldMs) };
   return controller(Service)
     .watches(EndpointSlice, serviceOfSlice)
     .reads(Node)
@@ -80,7 +94,7 @@ export function endpointsController(): ControllerDefinition {
       ({ object }) => isUserManaged(object.metadata),
     )
     .options({ name: 'endpoints', gatherMs, concurrency })
-    .reconcile((service, context) => reconcileService(service, context, limiter));
+    .reconcile((service, context) => reconcileService(service, context, limiters));
 }
 
 export function jobEndpointsController(): ControllerDefinition {
@@ -94,6 +108,13 @@ export function jobEndpointsController(): ControllerDefinition {
     )
     .owns(EndpointSlice)
     .watches(Task, jobWithTaskNames, whenEndpointFieldsChange)
+    .watches(
+      Node,
+      jobsForEarlierAgents(),
+      (change) =>
+        change.type !== 'updated' || needsPublishedNames(change.old) !== needsPublishedNames(change.object),
+    )
+    .index(Node, withEarlierAgent, (node) => (needsPublishedNames(node) ? ['true'] : []))
     .index(EndpointSlice, byPrefix, prefixesOf)
     .options({ name: 'job-endpoints', gatherMs, concurrency })
     .reconcile((job, context) => reconcileJob(job, context, limiter));
@@ -114,7 +135,21 @@ function serviceOfSlice({ metadata: { namespace, labels } }: EndpointSlice): str
 
 function jobWithTaskNames(task: Task, { cache }: Caches): string[] {
   const job = cache(Job).get(`${task.metadata.namespace}/${controllerOf(task)?.name}`);
-  return job && hasTaskNames(job) ? [keyOf(job)] : [];
+  return job && publishesTaskNames(job, { cache }) ? [keyOf(job)] : [];
+}
+
+function hasEarlierAgents({ cache }: Caches): boolean {
+  return cache(Node).by(withEarlierAgent, 'true').length > 0;
+}
+
+/** Finds the jobs that gain slices with the first agent of an earlier release, and lose them with the last. */
+function jobsForEarlierAgents(): KeyMapping<Node> {
+  let hadEarlierAgents: boolean | undefined;
+  return (_node, caches) => {
+    const before = hadEarlierAgents;
+    hadEarlierAgents = hasEarlierAgents(caches);
+    return before === hadEarlierAgents ? [] : caches.cache(Job).list().filter(hasNamesOnDemand).map(keyOf);
+  };
 }
 
 /**
@@ -170,7 +205,7 @@ type Context = Pick<ReconcileContext, 'cache' | 'client' | 'events' | 'key' | 'c
 async function reconcileService(
   service: Service,
   context: Context,
-  limiter: ProgressLimiter,
+  { prompt, held }: Record<'prompt' | 'held', ProgressLimiter>,
 ): Promise<Result | undefined> {
   const { cache, client } = context;
   const { name, namespace = '', deletionTimestamp } = service.metadata;
@@ -188,7 +223,14 @@ async function reconcileService(
     groups,
     cache(EndpointSlice).by(byPrefix, `${namespace}/${name}`),
   );
-  const postponed = limiter.postpone(context, actions.length > 0 && !actions.some(affectsTraffic));
+  const isProgress = actions.length > 0 && !actions.some(affectsTraffic);
+  // The name of a Compose service also resolves to endpoints that are not ready.
+  const isHeld =
+    hasSelector && !service.metadata.annotations?.[hostAnnotation] && actions.every(changesOnlyEndpoints);
+  const postponed = sooner(
+    prompt.postpone(context, isProgress && !isHeld),
+    held.postpone(context, isProgress && isHeld),
+  );
   if (!postponed) await writeSlices({ client, namespace }, actions);
   return postponed;
 }
@@ -265,6 +307,17 @@ function hasTaskNames(job: Job): boolean {
   return type !== 'Batch' || gang !== undefined || hasPorts;
 }
 
+/** Returns whether the job's task names go to every node, instead of only to those that look them up. */
+function publishesTaskNames(job: Job, caches: Caches): boolean {
+  if (!hasNamesOnDemand(job)) return hasTaskNames(job);
+  // Only slices carry the traffic shares of a staged release, and a workflow waits for the slices of its steps.
+  return (
+    job.spec.update.release !== undefined ||
+    controllerOf(job)?.kind === Workflow.kind ||
+    hasEarlierAgents(caches)
+  );
+}
+
 async function reconcileJob(
   job: Job,
   context: Context,
@@ -274,7 +327,7 @@ async function reconcileJob(
   const { name, namespace = '', uid, deletionTimestamp } = job.metadata;
   if (deletionTimestamp !== undefined) return;
   const labels = { [jobNameLabel]: name, [managedByLabel]: sliceManagers.job };
-  const tasks = hasTaskNames(job) ? cache(Task).ownedBy(job) : [];
+  const tasks = publishesTaskNames(job, context) ? cache(Task).ownedBy(job) : [];
   const own = tasks.filter((task) => controllerOf(task)?.uid === uid);
   const groups = job.spec.distributed
     ? memberEndpointGroups(own)

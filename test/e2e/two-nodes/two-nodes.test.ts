@@ -11,6 +11,7 @@ import { limitsSuite } from './limits.suite.ts';
 import { multiNodeVolumesSuite } from './multi-node-volumes.suite.ts';
 import { scalingSuite } from './scaling.suite.ts';
 import { sharingNodesSuite } from './sharing-nodes.suite.ts';
+import { taskNamesSuite } from './task-names.suite.ts';
 
 const cluster = new LocalCluster('two-nodes');
 const shared = scratchPath('gantry-shared-directory-');
@@ -26,6 +27,7 @@ afterAll(async () => {
 suiteOn(cluster, 'scaling', scalingSuite);
 suiteOn(cluster, 'multi-node-volumes', () => multiNodeVolumesSuite(cluster, shared));
 suiteOn(cluster, 'sharing-nodes', sharingNodesSuite);
+suiteOn(cluster, 'task-names', taskNamesSuite);
 suiteOn(cluster, 'exec', execSuite);
 // This comes last, because it adds a node.
 suiteOn(cluster, 'limits', limitsSuite);

@@ -2,6 +2,7 @@
 /** Tests the endpoints controller against the real API server, including crashes between two writes. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import {
+  Deployment,
   EndpointSlice,
   Endpoints,
   Event,
@@ -12,6 +13,7 @@ import {
   Task,
 } from '../../../../api/kinds/resources.ts';
 import { managedByLabel, serviceNameLabel } from '../../../../api/kinds/services/service-labels.ts';
+import { nameLookupAnnotations, needsPublishedNames } from '../../../../api/kinds/services/task-names.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { type Fault, FaultyClient } from '../../../../client/testing/index.ts';
 import { patience } from '../../../kit/eventually.ts';
@@ -250,6 +252,53 @@ test('tasks without ports have DNS names, except those of a batch job that is no
     const named = items.flatMap(({ endpoints }) => endpoints.map(({ targetRef }) => targetRef?.name));
     expect(named.sort()).toEqual(['ring-0-0', 'worker-0-0']);
   }, patience);
+});
+
+test('a Deployment has slices of task names only while a node runs an agent of an earlier release', async () => {
+  const { client } = plane;
+  const n1 = { name: 'n1' };
+  const report = (kubeletVersion: string): Promise<Node> =>
+    client.patch(
+      Node,
+      n1,
+      { type: 'merge', body: { status: { nodeInfo: { kubeletVersion } } } },
+      { subresource: 'status' },
+    );
+  const annotate = async (version: string): Promise<Node> => {
+    const annotations = nameLookupAnnotations(version, await client.get(Node, n1));
+    return plane.clientOfNode('n1').patch(Node, n1, { type: 'merge', body: { metadata: { annotations } } });
+  };
+  const expectSlices = (count: number): Promise<void> =>
+    vi.waitFor(async () => {
+      expect((await client.list(EndpointSlice, { labelSelector: 'gantry.dev/job' })).items).toHaveLength(
+        count,
+      );
+    }, patience);
+  await report('gantry.1');
+  plane.startControllers();
+  const labels = { app: 'web' };
+  const template = { metadata: { labels }, spec: { containers: [{ name: 'main', image: 'web' }] } };
+  await client.create(Deployment, {
+    metadata: { ...web },
+    spec: { selector: { matchLabels: labels }, template } as never,
+  });
+  await vi.waitFor(async () => expect(await plane.taskNames()).toHaveLength(1), patience);
+  const [name = ''] = await plane.taskNames();
+  await plane.report([name], 'Running');
+  const body = { status: { addresses: ['10.0.0.9'] } };
+  await client.patch(Task, { ...web, name }, { type: 'merge', body }, { subresource: 'status' });
+  await expectSlices(1);
+  expect(needsPublishedNames(await annotate('gantry.2'))).toBe(true);
+  await report('gantry.2');
+  await expectSlices(0);
+  // A later upgrade needs no slices at any point, but a rollback does.
+  expect(needsPublishedNames(await annotate('gantry.3'))).toBe(false);
+  await report('gantry.1');
+  await expectSlices(1);
+  await plane.stopControllers();
+  await report('gantry.3');
+  plane.startControllers();
+  await expectSlices(0);
 });
 
 const faults: Fault[] = ['crashBefore', 'crashAfter', 'lostAnswer', 'conflict', 'unavailable'];
