@@ -3,7 +3,6 @@
  * uses the viewer's token (docs/design/0047).
  */
 
-import { rm } from 'node:fs/promises';
 import { gantryVersion, withBuildMetadata } from '../../api/kinds/version.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { providersOf } from '../../client/access/provider-login.ts';
@@ -25,17 +24,15 @@ export interface ClusterDashboardOptions {
   ca: () => Promise<string>;
   /** The path of the API server's authentication configuration file, which need not exist. */
   authenticationConfig?: string;
-  /** The Unix socket on which the dashboard server listens. The API server forwards dashboard requests to it. */
-  socket: string;
   /** The directory that contains the built web pages. */
   files: string;
   signal: AbortSignal;
   clock: Clock;
 }
 
-/** Starts the server. Resolves once it is listening. */
-export async function serveClusterDashboard(options: ClusterDashboardOptions): Promise<HttpServer> {
-  const { socket, files, signal, clock } = options;
+/** Returns the server, ready for the connections that `listenLazily` passes to it. */
+export async function clusterDashboard(options: ClusterDashboardOptions): Promise<HttpServer> {
+  const { files, signal, clock } = options;
   const anonymousConfig = async (): Promise<ClusterConfig> => ({
     server: options.server,
     namespace: 'default',
@@ -52,9 +49,7 @@ export async function serveClusterDashboard(options: ClusterDashboardOptions): P
   serveLogin(server, authenticator, async () =>
     withClientSecrets(await withClient(await anonymousConfig(), providersOf), options.authenticationConfig),
   );
-  // Remove the socket file that a killed process may have left behind.
-  await rm(socket, { force: true });
-  await server.listen({ path: socket });
+  await server.ready();
   return server;
 }
 

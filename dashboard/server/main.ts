@@ -9,8 +9,8 @@ import { systemClock } from '../../lib/clock.ts';
 import { collectWhenIdle } from '../../lib/idle-collector.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { startHeartbeat } from '../../lib/work-tracer.ts';
-import { serveClusterDashboard } from './cluster-dashboard.ts';
 import { dashboardCommand } from './flags.ts';
+import { listenLazily } from './lazy-listener.ts';
 
 const { server, caFile, socket, authenticationConfig } = dashboardCommand()
   .parse()
@@ -27,15 +27,17 @@ try {
   const ca = (): Promise<string> => readFile(caFile, 'utf8');
   await ca();
   const files = join(import.meta.dirname, '../../web');
-  const served = await serveClusterDashboard({
+  const options = {
     server,
     ca,
     authenticationConfig: authenticationConfig ?? join(dirname(caFile), 'authentication.yaml'),
-    socket,
     files,
     signal: stop.signal,
     clock: systemClock,
-  });
+  };
+  const served = await listenLazily(socket, () =>
+    import('./cluster-dashboard.ts').then(({ clusterDashboard }) => clusterDashboard(options)).catch(fail),
+  );
   logger.info({ socket }, 'listening');
   for (const signal of ['SIGTERM', 'SIGINT'] as const)
     process.once(signal, () => {
@@ -43,6 +45,10 @@ try {
       void served.close().finally(() => process.exit(0));
     });
 } catch (error) {
+  fail(error);
+}
+
+function fail(error: unknown): never {
   logger.error({ err: error }, 'could not start');
   process.exit(1);
 }

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import type { HttpServer } from '../../../client/transport/http-server.ts';
-import { serveClusterDashboard } from '../../../dashboard/server/cluster-dashboard.ts';
+import { clusterDashboard } from '../../../dashboard/server/cluster-dashboard.ts';
+import { type LazyListener, listenLazily } from '../../../dashboard/server/lazy-listener.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { providerFetch } from '../../../lib/provider-fetch.ts';
 import { ApiServerProcess } from '../../kit/api-server-process.ts';
@@ -19,7 +19,7 @@ const clock = new VirtualClock();
 const stop = new AbortController();
 let directory: string;
 let api: ApiServerProcess;
-let dashboard: HttpServer;
+let dashboard: LazyListener;
 let origin = '';
 /**
  * The tokens of two service accounts: `editor` has the edit role in `team-a`, and `stranger` has no
@@ -51,15 +51,16 @@ async function tokenOf(account: string): Promise<string> {
   return (await create(`${accounts}/${account}/token`, request)).status.token;
 }
 
-function start(): Promise<HttpServer> {
-  return serveClusterDashboard({
-    server: origin,
-    ca: async () => api.authority.certPem,
-    files: directory,
-    socket: join(directory, 'socket'),
-    signal: stop.signal,
-    clock,
-  });
+function start(): Promise<LazyListener> {
+  return listenLazily(join(directory, 'socket'), () =>
+    clusterDashboard({
+      server: origin,
+      ca: async () => api.authority.certPem,
+      files: directory,
+      signal: stop.signal,
+      clock,
+    }),
+  );
 }
 
 beforeAll(async () => {
