@@ -8,7 +8,7 @@ import { createPrivateKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { entryIn } from '../../api/kinds/access/credentials-record.ts';
+import { credentialsRecord, entryIn } from '../../api/kinds/access/credentials-record.ts';
 import {
   type CaRotation,
   caRotation,
@@ -17,6 +17,7 @@ import {
   type ServerReport,
   stepOf,
 } from '../../api/kinds/access/rotations.ts';
+import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readCertificate } from '../../api/meta/certificates/certificate.ts';
 import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
@@ -28,10 +29,11 @@ import { replaceFile } from '../../client/access/shared-file.ts';
 import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.ts';
 import type { Client } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
+import { Reflector } from '../../client/reflector.ts';
 import { crossSign } from '../../controllers/access/certificate-signer/signing.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { ifMissing } from '../../lib/errors.ts';
-import type { Logger } from '../../lib/logger.ts';
+import { type Logger, silentLogger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { readPolledFile } from '../../lib/polled-file.ts';
 import { clientRequests, readKeyPair } from '../certificates.ts';
@@ -63,6 +65,8 @@ type Server = MachineRecord & { server: ServerRecord };
 
 const idleMs = 2000;
 const busyMs = 500;
+/** The interval while a watch reports the start of a rotation. It bounds the delay if that watch stops working. */
+const watchingMs = 30_000;
 
 /**
  * Returns a loop that applies the phases of a CA rotation to this server. If this machine is not a server,
@@ -70,8 +74,9 @@ const busyMs = 500;
  */
 export function followCaRotation(follower: ServerFollower): { start(): void; stop(): Promise<void> } {
   const { home, clock, logger } = follower;
-  let own: { client: HttpClient; files: string } | undefined;
+  let own: { client: HttpClient; files: string; watch: Reflector<ConfigMap> } | undefined;
   const disconnect = (): void => {
+    void own?.watch.stop();
     own?.client.close();
     own = undefined;
   };
@@ -82,11 +87,13 @@ export function followCaRotation(follower: ServerFollower): { start(): void; sto
     const ca = await readPolledFile(join(home.pki, 'ca.crt'));
     const files = `${machine.server.port}${authority.certPem}${ca}`;
     if (own?.files !== files) disconnect();
-    own ??= { files, client: await supervisorClient(machine.server, authority, ca) };
+    if (!own) {
+      const client = await supervisorClient(machine.server, authority, ca);
+      own = { files, client, watch: watchRecord(client, clock, () => loop.wake()) };
+    }
     try {
-      return (await followOnce(follower, machine as Server, { client: own.client, signal }))
-        ? busyMs
-        : idleMs;
+      if (await followOnce(follower, machine as Server, { client: own.client, signal })) return busyMs;
+      return own.watch.state === 'watch' ? watchingMs : idleMs;
     } catch (error) {
       if (hasReason(error, 'Unauthorized')) disconnect();
       // The API server is starting or down. Do not log this, because the API server's own log has the reason.
@@ -94,8 +101,18 @@ export function followCaRotation(follower: ServerFollower): { start(): void; sto
       throw error;
     }
   };
-  const loop = new Loop({ name: caRotation.key, step, intervalMs: idleMs, clock, logger });
+  const loop: Loop = new Loop({ name: caRotation.key, step, intervalMs: idleMs, clock, logger });
   return { start: () => void loop.start(), stop: () => loop.stop().then(disconnect) };
+}
+
+/** Calls `onChange` whenever the credentials record may have changed. Logs nothing, because its reader reports errors. */
+function watchRecord(client: Client, clock: Clock, onChange: () => void): Reflector<ConfigMap> {
+  const { namespace, name } = credentialsRecord;
+  const scope = { namespace, fieldSelector: `metadata.name=${name}` };
+  const sink = { replace: onChange, apply: onChange };
+  const watch = new Reflector({ client, resource: ConfigMap, scope, sink, clock, logger: silentLogger });
+  watch.start();
+  return watch;
 }
 
 /**

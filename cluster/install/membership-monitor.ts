@@ -38,8 +38,11 @@ export class MembershipMonitor {
     const saved = member && !member.isRemoved && (await readSavedMembers(home));
     if (!saved) return false;
     const etcd = (this.#etcd ??= await openEtcd(this.#context, [localEndpoint]));
-    const { header, leader } = await etcd.read((client, options) => client.maintenance.status(options));
-    if (leader === '0' || header.member_id !== saved.own.id) return false;
+    // A sole member is its own leader, and no other can have removed it.
+    if (saved.peers.length > 0) {
+      const { header, leader } = await etcd.read((client, options) => client.maintenance.status(options));
+      if (leader === '0' || header.member_id !== saved.own.id) return false;
+    }
     return isDeepStrictEqual(new Set(await membersOf(etcd)), new Set([saved.own, ...saved.peers]));
   }
 }
