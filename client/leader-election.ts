@@ -120,6 +120,7 @@ export class LeaderElection {
       name: `leader election ${options.lease.name}`,
       step: (signal) => this.#attempt(signal),
       intervalMs: this.#retryPeriodMs,
+      isAligned: true,
       backoff: { baseMs: this.#retryPeriodMs / 2, maxMs: this.#retryPeriodMs },
       clock,
       random,

@@ -1,7 +1,6 @@
 /** A process that the supervisor runs, in a local cluster or on an installed machine. */
 import { totalmem } from 'node:os';
 import { join } from 'node:path';
-import { snapshotFlags } from '../lib/engines.ts';
 
 export interface Component {
   name: string;
@@ -93,20 +92,31 @@ export const runtimeFlags = {
   ],
   /** The agent forks for every tool that it runs, and forking is slower the more memory the process uses. */
   agent: ['--max-semi-space-size=2', '--max-old-space-size=256', growSlowly, exposeGc, skipBundledCas],
-  /** The supervisor of an installed machine allocates little after it has started. */
-  supervisor: ['--max-semi-space-size=1', growSlowly, exposeGc],
+  /** The supervisor of an installed machine allocates little after it has started, and needs no compiled code. */
+  supervisor: ['--max-semi-space-size=1', '--no-opt', '--no-maglev', '--no-sparkplug', growSlowly, exposeGc],
 } as const;
+
+/**
+ * Makes the GNU C Library reuse or return the memory in which a process has compiled its script. By default, each thread
+ * has its own arena, and both thresholds rise to the size of the largest block that has been freed.
+ */
+export const allocatorVariables: Readonly<Record<string, string>> = {
+  MALLOC_ARENA_MAX: '1',
+  MALLOC_MMAP_THRESHOLD_: String(256 * 1024),
+  MALLOC_TRIM_THRESHOLD_: String(1024 * 1024),
+};
 
 export type Role = keyof typeof runtimeFlags;
 
 export function processOf(
   { node, dist }: Installation,
   { name, entry, args, env, role }: ComponentProgram,
+  nodeFlags: readonly string[] = [],
 ): Pick<Component, 'name' | 'command' | 'args' | 'env'> {
   return {
     name,
     command: node,
-    args: [...snapshotFlags(node), ...runtimeFlags[role], join(dist, entry), ...args],
+    args: [...nodeFlags, ...runtimeFlags[role], join(dist, entry), ...args],
     ...(env ? { env } : {}),
   };
 }

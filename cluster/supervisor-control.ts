@@ -2,10 +2,9 @@
 import { openSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Clock } from '../lib/clock.ts';
-import { snapshotFlags } from '../lib/engines.ts';
 import { outputTo } from '../lib/output-to.ts';
 import { growingInterval, poll } from '../lib/poll.ts';
-import { isAgentComponent, logFileOf, type SupervisedHome } from './component.ts';
+import { allocatorVariables, isAgentComponent, logFileOf, type SupervisedHome } from './component.ts';
 import { isAlive, signal, terminate } from './host/process-identity.ts';
 import { readComponents, type SupervisorIdentity } from './supervisor.ts';
 
@@ -32,8 +31,8 @@ export async function spawnSupervisor(
 ): Promise<void> {
   const { execa } = await import('execa');
   const log = openSync(logFileOf(home, 'supervisor'), 'a');
-  const options = { detached: true, reject: false, stdio: outputTo(log), cwd: '/' };
-  const child = execa(node, [...snapshotFlags(node), ...args], options);
+  const options = { detached: true, reject: false, stdio: outputTo(log), cwd: '/', env: allocatorVariables };
+  const child = execa(node, args, options);
   child.unref();
   const isSettled = async (): Promise<boolean> =>
     child.pid === undefined ||

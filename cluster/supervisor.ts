@@ -25,7 +25,7 @@ import {
   observe,
   ProgressMonitor,
 } from '../lib/progress-monitor.ts';
-import type { Component, SupervisedHome } from './component.ts';
+import { allocatorVariables, type Component, type SupervisedHome } from './component.ts';
 import { boundLogs } from './component-logs.ts';
 import { readJson, writeJson } from './host/json-file.ts';
 import {
@@ -149,6 +149,7 @@ export class Supervisor {
     this.#logs = boundLogs(logFiles, { clock, logger });
     this.#loop = new Loop({
       name: 'supervise parts',
+      isAligned: true,
       step: () => this.#check(),
       intervalMs: checkEveryMs,
       clock,
@@ -366,5 +367,10 @@ function digestOf(part: Component): string {
  * Returns a minimal environment for components, so that variables such as NODE_OPTIONS cannot affect them.
  */
 function componentEnvironment(from: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  return { PATH: `${from['PATH'] ?? ''}:${systemPath}`, HOME: from['HOME'], LANG: 'C.UTF-8' };
+  return {
+    PATH: `${from['PATH'] ?? ''}:${systemPath}`,
+    HOME: from['HOME'],
+    LANG: 'C.UTF-8',
+    ...allocatorVariables,
+  };
 }

@@ -14,11 +14,14 @@ export interface Clock {
   monotonicMs(): number;
   /** Runs `callback` once, `delayMs` from now. */
   after(delayMs: number, callback: () => void): Timer;
+  /** Returns monotonic milliseconds since an origin that all processes of the machine share, if there is one. */
+  machineMs?(): number;
 }
 
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonicMs: () => performance.now(),
+  machineMs: () => Number(process.hrtime.bigint() / 1_000_000n),
   after(delayMs, callback) {
     const handle = setTimeout(callback, Math.min(delayMs, 0x7fff_ffff));
     return { cancel: () => clearTimeout(handle) };

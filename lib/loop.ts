@@ -29,6 +29,20 @@ export function backoffMs(backoff: Backoff, failures: number, random: Random = s
   return ceiling / 2 + (random.next() * ceiling) / 2;
 }
 
+/** A timer can fire this much before its time. */
+const timerToleranceMs = 5;
+
+/**
+ * Shortens a pause of whole seconds by at most a quarter, so that it ends on or nearer to a whole second of the
+ * machine. A pause of an even number of seconds aims for an even second.
+ */
+function alignedMs(pauseMs: number, machineMs: number): number {
+  const gridMs = [2000, 1000].find((each) => pauseMs % each === 0);
+  if (gridMs === undefined) return pauseMs;
+  const lateMs = ((machineMs + timerToleranceMs) % gridMs) - timerToleranceMs;
+  return pauseMs - Math.max(0, Math.min(lateMs, pauseMs / 4));
+}
+
 export interface LoopOptions {
   name: string;
   /**
@@ -38,6 +52,11 @@ export interface LoopOptions {
   step: (signal: AbortSignal) => Promise<number | undefined> | Promise<void>;
   /** The default delay after a successful iteration. */
   intervalMs: number;
+  /**
+   * Whether iterations may start early, together with those of the machine's other aligned loops. For a frequent,
+   * short step, waking the process costs more than the step itself.
+   */
+  isAligned?: boolean;
   /** The backoff after failed iterations. Defaults to 100 ms, doubling up to 30 s. */
   backoff?: Backoff;
   clock?: Clock;
@@ -90,9 +109,10 @@ export class Loop {
   }
 
   #pause(pauseMs: number): Promise<void> {
-    const { clock = systemClock } = this.#options;
+    const { clock = systemClock, isAligned } = this.#options;
+    const delayMs = isAligned && clock.machineMs ? alignedMs(pauseMs, clock.machineMs()) : pauseMs;
     return new Promise((resolve) => {
-      const timer = clock.after(pauseMs, () => this.#endPause?.());
+      const timer = clock.after(delayMs, () => this.#endPause?.());
       this.#endPause = () => {
         this.#endPause = undefined;
         timer.cancel();

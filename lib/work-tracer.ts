@@ -82,7 +82,14 @@ export class WorkTracer {
       },
     });
     const step = async (): Promise<void> => this.#beat();
-    this.#loop = new Loop({ name: 'heartbeat', step, intervalMs: beatEveryMs, clock, logger: stderrLogger });
+    this.#loop = new Loop({
+      name: 'heartbeat',
+      isAligned: true,
+      step,
+      intervalMs: beatEveryMs,
+      clock,
+      logger: stderrLogger,
+    });
   }
 
   start(): this {

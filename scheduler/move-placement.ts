@@ -28,6 +28,7 @@ export interface MovePlacerOptions
 }
 
 const recheckMs = 2000;
+const idleMs = 60_000;
 /** The maximum fraction of the scheduler's time that is spent on simulating moves. */
 const maxTimeShare = 0.05;
 
@@ -39,6 +40,7 @@ const hasNode = ({ status }: VolumeMove): boolean =>
 export class MovePlacer {
   readonly #options: MovePlacerOptions;
   readonly #loop: Loop;
+  #isIdle = false;
   #leave: (() => void) | undefined;
 
   constructor(options: MovePlacerOptions) {
@@ -50,7 +52,7 @@ export class MovePlacer {
 
   start(): void {
     this.#leave = this.#options.moves.onChange(({ object }) => {
-      if (needsNode(object)) this.#loop.wake();
+      if (needsNode(object) || (this.#isIdle && hasNode(object))) this.#loop.wake();
     });
     this.#loop.start();
   }
@@ -65,7 +67,8 @@ export class MovePlacer {
     const all = informer.cache.list();
     // Moves that have a node come first, so that a new move cannot take the capacity that they count on.
     const moves = [...all.filter(hasNode), ...all.filter(needsNode)];
-    if (moves.length === 0) return recheckMs;
+    this.#isIdle = moves.length === 0;
+    if (this.#isIdle) return idleMs;
     const startMs = clock.monotonicMs();
     const claims = {
       claims: this.#list(PersistentVolumeClaim),

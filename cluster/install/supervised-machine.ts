@@ -83,6 +83,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   });
   const taskRoutes = new Loop({
     name: 'task-routes',
+    isAligned: true,
     intervalMs: routesIntervalMs,
     clock,
     logger,
@@ -95,6 +96,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   let wasRemoved = false;
   const membership = new Loop({
     name: 'etcd-membership',
+    isAligned: true,
     intervalMs: membershipIntervalMs,
     clock,
     logger,

@@ -3,7 +3,7 @@
  * journal.
  */
 import { join } from 'node:path';
-import { type Installation, runtimeFlags } from '../component.ts';
+import { allocatorVariables, type Installation, runtimeFlags } from '../component.ts';
 import type { MachineDirectories } from './machine-home.ts';
 
 export const unitName = 'gantry.service';
@@ -20,6 +20,7 @@ export function supervisorArguments({ config, data, run }: MachineDirectories, d
  */
 export function unitText(directories: MachineDirectories, { node, dist }: Installation): string {
   const words = [node, ...supervisorArguments(directories, dist)];
+  const variables = Object.entries(allocatorVariables).map((pair) => pair.join('='));
   return `[Unit]
 Description=Gantry on this machine
 Wants=network-online.target
@@ -28,6 +29,7 @@ After=network-online.target
 [Service]
 ExecStart=${words.map(quoted).join(' ')}
 ExecReload=/bin/kill -HUP $MAINPID
+Environment=${variables.join(' ')}
 KillMode=process
 Restart=always
 RestartSec=1

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { defaultScheduler } from '../../api/kinds/names.ts';
 import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
-import { enginePath, ownEngines } from '../../lib/engines.ts';
+import { enginePath, ownEngines, snapshotFlags } from '../../lib/engines.ts';
 import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import {
   agentProgram,
@@ -76,7 +76,7 @@ export function componentsOf(
   const plan = controlPlanePlan(home, record);
   const { apiPort, mesosPort, nodes, simulated } = record;
   const toComponent = (program: ComponentProgram): Component => ({
-    ...processOf(installation, program),
+    ...processOf(installation, program, snapshotFlags(installation.node)),
     apiPort,
   });
   const enter = enterHolder(holderPid);

@@ -11,6 +11,7 @@ import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import { changeFile } from '../../client/access/shared-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
+import { snapshotFlags } from '../../lib/engines.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Environment } from '../../lib/outbound/environment.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
@@ -262,7 +263,11 @@ async function startSupervisor({ home, root, clock }: UpContext, waiting: WaitOp
         : undefined,
     );
   const args = [join(root, 'dist/cluster/supervisor-main.js'), home.name, join(home.directory, '..')];
-  await spawnSupervisor(home, { node: process.execPath, args }, clock);
+  await spawnSupervisor(
+    home,
+    { node: process.execPath, args: [...snapshotFlags(process.execPath), ...args] },
+    clock,
+  );
   if (!(await runningSupervisor(home)))
     throw new ApiError(
       'ServiceUnavailable',

@@ -49,6 +49,7 @@ export class CpuBoost {
       clock: this.#clock,
       logger: options.logger,
       name: 'cpu-boost',
+      isAligned: true,
       intervalMs,
       step,
     });

@@ -110,7 +110,14 @@ export class NodeDevices {
       logger,
     });
     const step = (): Promise<void> => this.#readSpecs();
-    this.#loop = new Loop({ name: 'cdi-specs', step, intervalMs: cdiIntervalMs, clock, logger });
+    this.#loop = new Loop({
+      name: 'cdi-specs',
+      isAligned: true,
+      step,
+      intervalMs: cdiIntervalMs,
+      clock,
+      logger,
+    });
   }
 
   /** Sets the function to call when `status()` changes. */

@@ -74,6 +74,7 @@ export class Evictor {
     const { logger } = options;
     this.#loop = new Loop({
       name: 'eviction',
+      isAligned: true,
       clock: this.#clock,
       logger,
       intervalMs,

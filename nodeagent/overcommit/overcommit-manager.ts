@@ -126,7 +126,13 @@ export class OvercommitManager {
     // agent runs, and changes to the system clock do not affect them.
     this.#offsetMs = this.#state.margin.atMs - this.#clock.monotonicMs();
     const loop = { clock: this.#clock, logger: options.logger };
-    this.#watch = new Loop({ ...loop, name: 'lent-memory', intervalMs: watchMs, step: () => this.watch() });
+    this.#watch = new Loop({
+      ...loop,
+      name: 'lent-memory',
+      isAligned: true,
+      intervalMs: watchMs,
+      step: () => this.watch(),
+    });
     this.#saving = new Loop({ ...loop, name: 'lending-file', intervalMs: saveMs, step: () => this.#save() });
   }
 

@@ -115,6 +115,7 @@ export function followFiles<T>(options: FollowedFiles<T>): Loop {
   return new Loop({
     name,
     intervalMs,
+    isAligned: true,
     backoff: { baseMs: 1000, maxMs: longestPauseMs },
     clock,
     logger,

@@ -63,6 +63,7 @@ export class Journal implements WriteObserver {
     const { clock, logger, store } = parts;
     this.#writer = new Loop({
       name: 'journal',
+      isAligned: true,
       intervalMs: writeEveryMs,
       clock,
       logger,

@@ -67,7 +67,15 @@ export class KubernetesService {
     this.#authority = authority;
     const backoff = { baseMs: 100, maxMs: intervalMs };
     const step = () => this.#settle();
-    this.#loop = new Loop({ name: 'kubernetes-service', step, intervalMs, backoff, clock, logger });
+    this.#loop = new Loop({
+      name: 'kubernetes-service',
+      isAligned: true,
+      step,
+      intervalMs,
+      backoff,
+      clock,
+      logger,
+    });
   }
 
   /** The sorted URLs of all live API servers. Empty until the first reconcile. */

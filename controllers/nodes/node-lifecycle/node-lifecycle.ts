@@ -42,6 +42,7 @@ export class NodeLifecycle {
     const { clock, logger } = options;
     this.#loop = new Loop({
       name: 'node-lifecycle',
+      isAligned: true,
       step: (signal) => this.#step(signal),
       intervalMs,
       backoff: { baseMs: intervalMs, maxMs: 5 * intervalMs },

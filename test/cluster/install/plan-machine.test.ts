@@ -184,7 +184,7 @@ it('the unit file quotes and escapes paths for systemd', () => {
   const directories = { ...defaultDirectories, data: '/srv/our data/100%' };
   const text = unitText(directories, installation);
   expect(text).toContain(
-    'ExecStart=/usr/bin/node --max-semi-space-size=1 --heap-growing-percent=50 --expose-gc /opt/gantry/dist/cluster/machines/main.js /etc/gantry "/srv/our data/100%%" /run/gantry\n',
+    'ExecStart=/usr/bin/node --max-semi-space-size=1 --no-opt --no-maglev --no-sparkplug --heap-growing-percent=50 --expose-gc /opt/gantry/dist/cluster/machines/main.js /etc/gantry "/srv/our data/100%%" /run/gantry\n',
   );
   expect(text).toContain('KillMode=process');
 });
