@@ -2,7 +2,6 @@
  * The contract for the task DNS names that nodes look up on demand, instead of receiving them in EndpointSlices
  * (design 0130). The API server, the `job-endpoints` controller and the node agent share it.
  */
-import type { Job } from '../jobs/job.ts';
 import type { Node } from '../nodes/node.ts';
 import type { Task } from '../tasks/task.ts';
 import { listeningPort } from '../tasks/task-request.ts';
@@ -32,7 +31,7 @@ export interface NameAnswers {
 }
 
 /** Returns whether the API server answers lookups for the job, which it does for Deployments and ReplicaSets. */
-export function hasNamesOnDemand({ spec }: Job): boolean {
+export function hasNamesOnDemand({ spec }: { spec: { update: { replicaSets?: unknown } } }): boolean {
   return spec.update.replicaSets !== undefined;
 }
 

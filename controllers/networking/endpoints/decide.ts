@@ -95,6 +95,17 @@ export function affectsTraffic(action: Action): boolean {
   );
 }
 
+/**
+ * Returns whether an action leaves the slice's ready endpoints as they are, and one of them can take all traffic.
+ * Terminating endpoints then get none, unless the Service has a Local traffic policy.
+ */
+export function keepsReadyEndpoints(action: Action): boolean {
+  if (action.do !== 'update' || !sameJson(action.slice.ports, action.ports)) return false;
+  const isReady = ({ conditions }: Endpoint): boolean => conditions?.ready !== false;
+  const ready = action.endpoints.filter(isReady);
+  return ready.some(({ hints }) => !hints) && sameJson(ready, action.slice.endpoints.filter(isReady));
+}
+
 /** Returns whether an action keeps the slice and its labels, by which clients find it. */
 export function changesOnlyEndpoints(action: Action): boolean {
   return action.do === 'update' && sameJson(action.slice.metadata.labels, action.metadata.labels);

@@ -51,7 +51,13 @@ import {
   selectorKeysOf,
 } from '../../toolkit/label-index.ts';
 import { ProgressLimiter, sooner } from '../../toolkit/progress-limiter.ts';
-import { affectsTraffic, changesOnlyEndpoints, decideEndpoints, type SliceOwner } from './decide.ts';
+import {
+  affectsTraffic,
+  changesOnlyEndpoints,
+  decideEndpoints,
+  keepsReadyEndpoints,
+  type SliceOwner,
+} from './decide.ts';
 import {
   desiredEndpointGroups,
   desiredJobEndpointGroups,
@@ -223,7 +229,10 @@ async function reconcileService(
     groups,
     cache(EndpointSlice).by(byPrefix, `${namespace}/${name}`),
   );
-  const isProgress = actions.length > 0 && !actions.some(affectsTraffic);
+  const isLocal = [service.spec.internalTrafficPolicy, service.spec.externalTrafficPolicy].includes('Local');
+  const isProgress =
+    actions.length > 0 &&
+    actions.every((action) => !affectsTraffic(action) || (!isLocal && keepsReadyEndpoints(action)));
   // The name of a Compose service also resolves to endpoints that are not ready.
   const isHeld =
     hasSelector && !service.metadata.annotations?.[hostAnnotation] && actions.every(changesOnlyEndpoints);

@@ -4,6 +4,8 @@ import { expect, it } from 'vitest';
 import type { EndpointSlice, Task } from '../../../api/kinds/resources.ts';
 import { signal } from '../../../cluster/host/process-identity.ts';
 import { namespacePath } from '../../../cluster/local/network.ts';
+import { readCachedState } from '../../../lib/state-file.ts';
+import type { SavedName } from '../../../nodeagent/dns/name-cache.ts';
 import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { manifest, scriptTemplate, TestNamespace } from '../features/test-namespace.ts';
 import type { LocalCluster } from '../local-cluster.ts';
@@ -60,9 +62,15 @@ export function taskNamesSuite(cluster: LocalCluster, namespace: string): void {
       if (running) signal(running, name);
     };
     await eventuallyPasses(async () => expect(await ask(web)).toBe(addresses));
-    await eventually('the agent has saved the name', async () => {
-      const search = ['-rlF', '--include=task-names.json', `job/${namespace}/web`, cluster.directory];
-      return (await execa('grep', search, { reject: false })).stdout.includes(`${node}/`);
+    await eventually('the agent has saved the current addresses', async () => {
+      const { stdout: file } = await execa(
+        'find',
+        [cluster.directory, '-path', `*${node}/*`, '-name', 'task-names.json'],
+        { reject: false },
+      );
+      const saved = await readCachedState<{ names: SavedName[] }>(file);
+      const text = JSON.stringify(saved?.names.find(({ key }) => key === `job/${namespace}/web`) ?? {});
+      return addresses.split(',').every((each) => text.includes(`"${each}"`));
     });
     // The supervisor replaces a frozen API server.
     const freezing = setInterval(() => send('apiserver', 'SIGSTOP'), 100);

@@ -11,6 +11,7 @@ import {
   type Action,
   affectsTraffic,
   decideEndpoints,
+  keepsReadyEndpoints,
   maxEndpointsPerSlice,
 } from '../../../../controllers/networking/endpoints/decide.ts';
 import {
@@ -273,4 +274,14 @@ test.each([
   expect(affectsTraffic({ do: 'update', slice, endpoints: listed(after), ports: [{ port }] } as never)).toBe(
     isAffected,
   );
+});
+
+test('the removal of a terminating endpoint can wait only while the same endpoints are ready', () => {
+  const canWait = (before: Task[], after: Task[]): boolean[] =>
+    decide(service(), after, applyActions([], decide(service(), before, []))).map(keepsReadyEndpoints);
+  const [ready, ending] = [task('a'), task('b', { deleted: true })];
+  expect(canWait([ready, ending], [ready])).toEqual([true]);
+  expect(canWait([ready, task('b')], [ready, ending])).toEqual([false]);
+  expect(canWait([ready, ending], [ready, task('c')])).toEqual([false]);
+  expect(canWait([ending, task('c', { deleted: true })], [ending])).toEqual([false]);
 });
