@@ -311,12 +311,14 @@ export class Supervisor {
   #launch(state: ComponentState, nowMs: number, execa: ExecaMethod): boolean {
     const { part } = state;
     const log = part.logFile === undefined ? 'inherit' : openSync(part.logFile, 'a');
+    // With these settings, a large list would cost the API server a third more CPU time.
+    const allocator = part.name === 'apiserver' ? {} : allocatorVariables;
     const startedAtMs = this.#clock.now();
     try {
       const child = execa(part.command, part.args, {
         detached: true,
         stdio: outputTo(log),
-        env: { ...componentEnvironment(process.env), ...part.env, ...state.progress.launch() },
+        env: { ...componentEnvironment(process.env), ...allocator, ...part.env, ...state.progress.launch() },
         extendEnv: false,
         cwd: '/',
         reject: false,
@@ -367,10 +369,5 @@ function digestOf(part: Component): string {
  * Returns a minimal environment for components, so that variables such as NODE_OPTIONS cannot affect them.
  */
 function componentEnvironment(from: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  return {
-    PATH: `${from['PATH'] ?? ''}:${systemPath}`,
-    HOME: from['HOME'],
-    LANG: 'C.UTF-8',
-    ...allocatorVariables,
-  };
+  return { PATH: `${from['PATH'] ?? ''}:${systemPath}`, HOME: from['HOME'], LANG: 'C.UTF-8' };
 }
