@@ -20,7 +20,7 @@ import {
   placeOf,
 } from './log-record.ts';
 import { type MvccOptions, MvccStore, type Recovered } from './mvcc-store.ts';
-import { defaultCompactEverySeconds, startCompaction } from './periodic-compaction.ts';
+import { defaultCompactEverySeconds } from './periodic-compaction.ts';
 import type { KeyValue } from './store.ts';
 import { eventKey } from './store-event.ts';
 
@@ -67,25 +67,11 @@ export async function openEmbeddedStore(directory: string, options: EmbeddedOpti
     const recovered = await recover(database, options);
     const { reserveBytes = defaultReserveBytes, onBroken = () => {} } = options;
     const log = new LevelLog(database, directory, { reserveBytes, onBroken });
-    return new EmbeddedStore(log, recovered, options);
+    const { compactEverySeconds = defaultCompactEverySeconds } = options;
+    return new MvccStore(log, recovered, { ...options, compactEverySeconds });
   } catch (error) {
     await database.close();
     throw error;
-  }
-}
-
-class EmbeddedStore extends MvccStore {
-  readonly #compaction: { stop(): Promise<void> } | undefined;
-
-  constructor(log: LevelLog, recovered: Recovered, options: EmbeddedOptions) {
-    super(log, recovered, options);
-    const { compactEverySeconds: everySeconds = defaultCompactEverySeconds, clock, logger } = options;
-    if (everySeconds > 0) this.#compaction = startCompaction(this, { everySeconds, clock, logger });
-  }
-
-  override async close(): Promise<void> {
-    await this.#compaction?.stop();
-    await super.close();
   }
 }
 

@@ -9,12 +9,14 @@
 
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { Loop } from '../../lib/loop.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
 import { asApiError } from '../meta/api-error.ts';
 import { CommitBatch, type PublishedState } from './commit-batch.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { KeyIndex, type Version, valueInLog } from './key-index.ts';
 import { LeaseTable, newLeaseId } from './lease-table.ts';
+import { startCompaction } from './periodic-compaction.ts';
 import type { LeaseRecord, RevisionLog } from './revision-log.ts';
 import type {
   KeyValue,
@@ -37,6 +39,8 @@ export interface MvccOptions {
   clock: Clock;
   logger: Logger;
   random?: Random;
+  /** The number of seconds between automatic compactions. By default, there are none. */
+  compactEverySeconds?: number;
 }
 
 /** The state of the store, as recovered from the store's revision log when the store is opened. */
@@ -69,6 +73,7 @@ export class MvccStore implements Store {
   readonly #commits: CommitQueue;
   #compacting: Promise<void>;
   #closed = false;
+  readonly #compaction: Loop | undefined;
 
   constructor(log: RevisionLog, recovered: Recovered, options: MvccOptions) {
     this.#log = log;
@@ -94,6 +99,8 @@ export class MvccStore implements Store {
     for (const { kv } of this.#index.range('', { revision: this.#revision }).versions) {
       if (kv?.leaseId) this.#leases.attach(kv.key, kv.leaseId);
     }
+    const { compactEverySeconds: everySeconds = 0, clock, logger } = options;
+    if (everySeconds > 0) this.#compaction = startCompaction(this, { everySeconds, clock, logger });
   }
 
   async get(
@@ -170,6 +177,7 @@ export class MvccStore implements Store {
   }
 
   async close(): Promise<void> {
+    if (this.#compaction) await this.#compaction.stop();
     if (this.#closed) return;
     this.#closed = true;
     this.#leases.close();

@@ -52,11 +52,12 @@ const etcdParameters = new Set(['prefix', 'ca', 'cert', 'key']);
  */
 export async function openStore(url: string, options: OpenStoreOptions): Promise<Store> {
   const address = parseStoreAddress(url);
+  const compactEverySeconds = defaultCompactEverySeconds;
   // Import lazily, so that a process does not load gRPC or native code that it does not use.
   switch (address.type) {
     case 'memory': {
       const { openMemoryStore } = await import('./memory-store.ts');
-      return openMemoryStore(options);
+      return openMemoryStore({ ...options, compactEverySeconds });
     }
     case 'embedded': {
       const { openEmbeddedStore } = await import('./embedded-store.ts');
@@ -69,7 +70,6 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
       ]);
       const { tlsFiles, ...rest } = address;
       const tls = tlsFiles && (await readTls(tlsFiles));
-      const compactEverySeconds = defaultCompactEverySeconds;
       const store = new EtcdStore({ ...rest, ...options, compactEverySeconds, ...(tls ? { tls } : {}) });
       return options.isMoveTarget ? store : new MigratedStore(store);
     }
