@@ -47,7 +47,7 @@ const defaultReserveBytes = 32 << 20;
  * Opens the embedded store in `directory`. Throws ApiError ServiceUnavailable if the directory is in use,
  * cannot be opened, or holds data in a different storage format.
  */
-export async function openEmbeddedStore(directory: string, options: EmbeddedOptions): Promise<EmbeddedStore> {
+export async function openEmbeddedStore(directory: string, options: EmbeddedOptions): Promise<MvccStore> {
   const database: Database = new ClassicLevel<Buffer, Buffer>(directory, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
