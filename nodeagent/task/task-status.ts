@@ -55,7 +55,7 @@ export function taskStatus(record: TaskRecord, node: Addresses, nowMs: number): 
       : {}),
     qosClass: qosClass(task.spec),
     ...hostStatus(node),
-    addresses: allAddresses(record.address === undefined ? node : record),
+    addresses: addressesOf(record, node),
     ...(phase === 'Running' && record.listeningPorts ? { listeningPorts: record.listeningPorts } : {}),
     ...(record.connectedServices ? { connectedServices: record.connectedServices } : {}),
     startTime: timestamp(startedAtMs),
@@ -72,6 +72,12 @@ export function finalStateOf(record: TaskRecord | undefined, nowMs: number): Tas
     containers:
       record?.containers.map((container) => ({ name: container.name, state: stateOf(container) })) ?? [],
   };
+}
+
+/** A task with its own network has no address until that network exists, which is after its first image has arrived. */
+function addressesOf(record: TaskRecord, node: Addresses): string[] {
+  if (record.address !== undefined) return allAddresses(record);
+  return record.task.spec.hostNetwork === false ? [] : allAddresses(node);
 }
 
 /** Returns the `hostIP` and `hostIPs` status fields. */

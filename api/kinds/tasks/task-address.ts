@@ -8,7 +8,7 @@ import type { Task } from './task-schema.ts';
 
 /**
  * Returns the task's IP addresses, at most one per IP family. The list is empty until a node has accepted the
- * task.
+ * task and, if the task has its own network, created it.
  */
 export function taskAddresses({ status }: Pick<Task, 'status'>): readonly string[] {
   return status.addresses ?? (status.hostIP === undefined ? [] : [status.hostIP]);

@@ -18,6 +18,7 @@ import { names, podAnnotation } from '../names.ts';
 import { rateWarnings } from './bandwidth.ts';
 import { containerSettingWarnings } from './container-settings.ts';
 import { gatedPlacementCauses, withoutGatedPlacement } from './gated-placement.ts';
+import { taskAddress } from './task-address.ts';
 import {
   commonSpec,
   immutableSpec,
@@ -64,7 +65,7 @@ export const taskKind = defineKind<Task>({
       textColumn(
         'IP',
         "The IP address at which the task's ports are reachable.",
-        ({ status }) => status.addresses?.[0] ?? status.hostIP ?? '<none>',
+        (task) => taskAddress(task) ?? '<none>',
       ),
     ),
     wideOnly(

@@ -159,3 +159,11 @@ describe('statusPatch', () => {
     });
   });
 });
+
+it("a task that waits for its own network does not report the node's address", () => {
+  const addresses = (hostNetwork: boolean, own = {}) =>
+    taskStatus({ ...record(task({ spec: { hostNetwork } })), ...own }, { address: '10.0.0.1' }, 0).addresses;
+  expect(addresses(false)).toEqual([]);
+  expect(addresses(false, { address: '10.88.0.2' })).toEqual(['10.88.0.2']);
+  expect(addresses(true)).toEqual(['10.0.0.1']);
+});
