@@ -171,7 +171,7 @@ export class OciRuntime implements Runtime {
   }
 
   /** Creates a container's directories on the node, starting with the container's OCI bundle directory. */
-  #createDirectories({ cid, logPath, userRange, networkNamespace, keptLayer }: ContainerSpec): RootfsOptions {
+  #createDirectories({ cid, logPath, userRange, networkNamespace }: ContainerSpec): RootfsOptions {
     const [bundle, runDirectory] = [this.#bundle(cid), this.#runDirectory(cid)];
     const mounts = join(runDirectory, 'mounts');
     // Make the directories above the container's root searchable by all users. With a user namespace, the
@@ -185,13 +185,7 @@ export class OciRuntime implements Runtime {
       dirname(logPath),
     ];
     for (const directory of closed) mkdirSync(directory, { recursive: true, mode: 0o700 });
-    return {
-      bundle,
-      mounts,
-      userRange,
-      needsSysfs: networkNamespace?.users === undefined,
-      keepsLayer: keptLayer !== undefined,
-    };
+    return { bundle, mounts, userRange, needsSysfs: networkNamespace?.users === undefined };
   }
 
   #hostFacts(): Promise<HostFacts> {
