@@ -36,6 +36,7 @@ class Timeout {
 
 redirect(Date, 'now', () => epochMs + kernel.nowMs + self().host.clockOffsetMs);
 redirect(performance, 'now', () => kernel.nowMs);
+redirect(process.hrtime, 'bigint', () => BigInt(Math.floor(kernel.nowMs)) * 1_000_000n);
 redirect(
   globalThis,
   'setTimeout',
