@@ -41,13 +41,20 @@ import { contentNameOf } from './new-content.ts';
 import { snapshotKeyOf } from './reconcile.ts';
 
 const retryMs = 15_000;
+const unfinishedBySource = 'source volume of an unfinished snapshot';
 
 const contentOf = (volume: PersistentVolume | undefined): string[] =>
   volume && holdsSnapshot(volume) ? [volume.spec.claimRef?.name ?? ''] : [];
 
 export const localSnapshotController = controller(VolumeSnapshotContent)
   .watches(VolumeSnapshot, (snapshot) => [contentNameOf(snapshot)])
-  .watches(PersistentVolume, contentOf)
+  .index(VolumeSnapshotContent, unfinishedBySource, ({ spec, status }) =>
+    status?.readyToUse || !spec.source.volumeHandle ? [] : [spec.source.volumeHandle],
+  )
+  .watches(PersistentVolume, (volume, { cache }) => [
+    ...contentOf(volume),
+    ...cache(VolumeSnapshotContent).by(unfinishedBySource, volume.metadata.name).map(keyOf),
+  ])
   .watches(Task, (task, { cache }) => contentOf(cache(PersistentVolume).get(filledVolumeOf(task) ?? '')))
   .watches(
     Node,
