@@ -6,6 +6,7 @@
  */
 import { parseArgs } from 'node:util';
 import { sleep, systemClock } from '../../lib/clock.ts';
+import { sumBy } from '../../lib/sum.ts';
 import { separateMachines } from '../../test/kit/world/world.ts';
 import { hasNomad, withNomad } from '../kit/nomad.ts';
 import { childCpuSeconds, exactCpuSeconds, proportionalBytes, residentBytes } from '../kit/process-usage.ts';
@@ -30,7 +31,7 @@ export async function run(args: string[]): Promise<Table> {
       measure({ supervisor: idle.supervisor, ...idle.parts }, Number(seconds)),
       measure(peers, Number(seconds)),
     ]);
-    const total = (column: 1 | 2 | 3): number => own.reduce((sum, row) => sum + row[column], 0);
+    const total = (column: 1 | 2 | 3): number => sumBy(own, (row) => row[column]);
     return [...own, ['total', total(1), total(2), total(3)], ...others];
   };
   try {

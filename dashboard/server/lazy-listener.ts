@@ -1,5 +1,5 @@
 /**
- * Listens on a Unix socket, and loads the HTTP server behind it at the first connection. A dashboard that nobody has
+ * Listens on a Unix socket, and loads the HTTP server behind it at the first connection. A dashboard that no user has
  * opened thus takes little more memory than Node.js itself.
  */
 import { once } from 'node:events';

@@ -34,9 +34,13 @@ export function admitIntegerRanges({ served }: Call, object: AnyObject, old: Any
   if (check.causes.length > 0) throw invalidError(served.kind, object.metadata.name, check.causes);
 }
 
+function fitsIn32Bits(integer: number | bigint): boolean {
+  return integer >= -(2 ** 31) && integer < 2 ** 31;
+}
+
 /** Few objects have a value beyond 32 bits, and this search is cheaper than following the fields' types. */
 function hasLongInteger(value: unknown): boolean {
-  if (typeof value === 'number') return value < -(2 ** 31) || value >= 2 ** 31;
+  if (typeof value === 'number') return !fitsIn32Bits(value);
   if (typeof value !== 'object' || value === null) return markedValue(value) !== undefined;
   return (Array.isArray(value) ? value : Object.values(value)).some(hasLongInteger);
 }
@@ -77,7 +81,7 @@ class RangeCheck {
       return;
     }
     const integer = typeof value === 'number' ? value : markedValue(value);
-    if (integer === undefined || (integer >= -(2 ** 31) && integer < 2 ** 31)) return;
+    if (integer === undefined || fitsIn32Bits(integer)) return;
     const bits = type === 'number' ? bitsOf(message, name) : 32;
     if (bits === 64 && (typeof integer === 'bigint' || Math.abs(integer) < 2 ** 63)) return;
     const field = this.#path.join('.').replaceAll('.[', '[');
