@@ -126,7 +126,7 @@ function createJob({ client }: LocalCluster, completions: number, spec: object =
   });
 }
 
-/** A run's task has an upload of 5 KiB, and a second container as its process 1. */
+/** A run's task has an upload of 5 KiB, and a pause process as its process 1. */
 function runArray({ env }: LocalCluster, { scratch, tasks }: Setting): Promise<unknown> {
   const cwd = join(scratch, 'upload');
   mkdirSync(cwd, { recursive: true });

@@ -21,6 +21,7 @@ export const cgroupHook: StartHook = async ({ node, record, spec, tasks }) => {
   if (node.tasksLimits && isBuildTask(record.task.spec))
     await prepareBuildCgroup(node.cgroups, node.cgroupParent, node.tasksLimits);
   await node.cgroups.createBelow(path);
+  if (spec.sharedProcesses) spec.sharedProcesses.cgroupDirectory = node.cgroups.directory(path);
   const limits = isDataTask(record.task)
     ? await dataTaskLimits(node, record, tasks())
     : wholeTaskLimits(record.task.spec, node.memoryBytes);

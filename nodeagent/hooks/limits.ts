@@ -1,4 +1,5 @@
 /** Sets the container's cgroup limits from its resource requests and limits. */
+import { diskRate } from '../../api/kinds/tasks/bandwidth.ts';
 import { containerLimits, oomQosClass } from '../task/limits.ts';
 import type { StartHook } from './hook.ts';
 
@@ -10,6 +11,7 @@ const minMemoryBytes = 64 * 1024;
 
 export const limitsHook: StartHook = async ({ container, node, record, spec }) => {
   spec.limits = containerLimits(container, node.memoryBytes, oomQosClass(record.task.spec));
+  if (diskRate(container) !== undefined) spec.syncsLayer = true;
   const { memoryBytes = minMemoryBytes } = spec.limits;
   if (memoryBytes >= minMemoryBytes) return undefined;
   const written = container.resources.limits?.['memory'];

@@ -19,7 +19,7 @@ export const populateVolumesHook: StartHook = async ({ record, container, root, 
     const mount = spec.mounts?.find(({ destination }) => destination === mountPath);
     // The agent copies as root, so it must skip hostPath volumes and read-only mounts.
     if (!names.includes(name) || mount?.volume !== 'directory' || mount.readOnly) continue;
-    const from = await followLinks(root.rootfs, mountPath);
+    const from = followLinks(root.rootfs, mountPath);
     try {
       if (from !== undefined) await populateVolume(mount.source, from, options);
     } catch (error) {

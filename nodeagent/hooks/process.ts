@@ -24,7 +24,7 @@ export const processHook: StartHook = async (start) => {
   const rootfs = root.from === 'image' ? root.rootfs : undefined;
   const settings = containerSettingsOf(record.task, container.name);
   const named = settings.user ?? record.task.metadata.annotations?.[userAnnotation];
-  const user = await userOf(security, named ? { User: named } : imageConfig, rootfs);
+  const user = userOf(security, named ? { User: named } : imageConfig, rootfs);
   if (!user)
     return {
       reason: 'ContainerCannotRun',
@@ -54,9 +54,9 @@ export const processHook: StartHook = async (start) => {
   spec.user = user;
   spec.security = containerSecurity(record.task.spec, container);
   if (rootfs !== undefined && security.supplementalGroupsPolicy !== 'Strict')
-    spec.security.groups = [...new Set([...spec.security.groups, ...(await groupsOf(user, rootfs))])];
+    spec.security.groups = [...new Set([...spec.security.groups, ...groupsOf(user, rootfs)])];
   for (const group of settings.groups ?? []) {
-    const gid = await groupIdOf(group, rootfs);
+    const gid = groupIdOf(group, rootfs);
     if (gid === undefined)
       return {
         reason: 'ContainerCannotRun',

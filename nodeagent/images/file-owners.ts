@@ -3,7 +3,7 @@
  * into published images. Each image is searched once, and the result is saved beside its files.
  */
 import { join } from 'node:path';
-import { readState } from '../../lib/state-file.ts';
+import { readStateSync } from '../../lib/state-file.ts';
 import { runCommand } from '../command.ts';
 import { writeStoreFile } from './atomic-file.ts';
 import { imageAt, imageDirectory, readMeta } from './image-store.ts';
@@ -16,7 +16,7 @@ const searchTimeoutMs = 600_000;
 export async function fileWithHighOwner(directory: string, digest: string): Promise<string | undefined> {
   const home = imageDirectory(directory, digest);
   const resultFile = join(home, 'high-owner.json');
-  const saved = await readState<{ path?: string }>(resultFile);
+  const saved = readStateSync<{ path?: string }>(resultFile);
   if (saved) return saved.path;
   if (((await readMeta(directory, digest))?.highestOwner ?? Infinity) <= highestMappedId) return undefined;
   const image = await imageAt(directory, digest);

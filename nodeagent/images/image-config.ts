@@ -39,34 +39,32 @@ export interface User {
  * /etc/passwd. Returns undefined if the image names a user or group that its /etc/passwd or /etc/group does
  * not list.
  */
-export async function userOf(
+export function userOf(
   securityContext: { runAsUser?: number; runAsGroup?: number },
   image: ImageConfig,
   rootfs: string | undefined,
-): Promise<User | undefined> {
+): User | undefined {
   const { runAsUser, runAsGroup } = securityContext;
   const [user = '', group = ''] = runAsUser === undefined ? (image.User ?? '').split(':') : [`${runAsUser}`];
-  const passwd = await table(rootfs, 'passwd');
+  const passwd = table(rootfs, 'passwd');
   const account = passwd.find(([name, , uid]) => user === (isNumber(user) ? uid : name));
   const uid = user === '' ? 0 : isNumber(user) ? Number(user) : Number(account?.[2] ?? Number.NaN);
-  const gid = await groupIdOf(group === '' ? (account?.[3] ?? '0') : group, rootfs);
+  const gid = groupIdOf(group === '' ? (account?.[3] ?? '0') : group, rootfs);
   return Number.isInteger(uid) && gid !== undefined ? { uid, gid: runAsGroup ?? gid } : undefined;
 }
 
 /** Resolves a group's name or number. Returns undefined if the image's /etc/group lacks the name. */
-export async function groupIdOf(group: string, rootfs: string | undefined): Promise<number | undefined> {
-  const gid = Number(
-    isNumber(group) ? group : (await table(rootfs, 'group')).find(([name]) => name === group)?.[2],
-  );
+export function groupIdOf(group: string, rootfs: string | undefined): number | undefined {
+  const gid = Number(isNumber(group) ? group : table(rootfs, 'group').find(([name]) => name === group)?.[2]);
   return Number.isInteger(gid) ? gid : undefined;
 }
 
 /** Returns the user's supplementary groups from the image's /etc/group. */
-export async function groupsOf({ uid }: User, rootfs: string): Promise<number[]> {
-  const names = (await table(rootfs, 'passwd'))
+export function groupsOf({ uid }: User, rootfs: string): number[] {
+  const names = table(rootfs, 'passwd')
     .filter(([, , id]) => id === `${uid}`)
     .map(([name]) => name ?? '');
-  const groups = await table(rootfs, 'group');
+  const groups = table(rootfs, 'group');
   return groups.flatMap(([, , gid = '', members = '']) =>
     isNumber(gid) && members.split(',').some((member) => names.includes(member)) ? [Number(gid)] : [],
   );
@@ -76,8 +74,8 @@ function isNumber(text: string): boolean {
   return /^\d+$/.test(text);
 }
 
-async function table(rootfs: string | undefined, name: 'passwd' | 'group'): Promise<string[][]> {
+function table(rootfs: string | undefined, name: 'passwd' | 'group'): string[][] {
   if (rootfs === undefined) return [];
-  const text = (await readImageFile(rootfs, `etc/${name}`)) ?? '';
+  const text = readImageFile(rootfs, `etc/${name}`) ?? '';
   return text.split('\n').map((line) => line.split(':'));
 }

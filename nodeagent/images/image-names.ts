@@ -6,9 +6,10 @@
  * Invariant: a name always refers to a complete image, because the name's file is written atomically after
  * the image is stored.
  */
-import { readdir, readFile, rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifMissing } from '../../lib/errors.ts';
+import { readPolledFile } from '../../lib/polled-file.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import { writeStoreFile } from './atomic-file.ts';
 
@@ -58,7 +59,7 @@ async function readEntry(
   directory: string,
   file: string,
 ): Promise<{ name: string; image: NamedImage } | undefined> {
-  const text = await readFile(join(directory, 'names', file), 'utf8').catch(
+  const text = await readPolledFile(join(directory, 'names', file)).catch(
     ifMissing('', 'EISDIR', 'ENAMETOOLONG'),
   );
   const [, digest, pulled, longName] = entry.exec(text) ?? [];

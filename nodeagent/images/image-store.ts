@@ -18,7 +18,7 @@ import { isDigest } from '../../api/kinds/tasks/image-digest.ts';
 import { formatReference, type ImageName, parseReference } from '../../api/kinds/tasks/image-reference.ts';
 import { ifMissing } from '../../lib/errors.ts';
 import { addToGroup } from '../../lib/group-by.ts';
-import { readState } from '../../lib/state-file.ts';
+import { readStateSync } from '../../lib/state-file.ts';
 import { writeStoreFile } from './atomic-file.ts';
 import type { ImageConfig } from './image-config.ts';
 import { layoutIndex, ociManifest, parseManifest } from './image-manifest.ts';
@@ -141,7 +141,7 @@ interface Meta {
 /** Reads an image's metadata. Returns undefined if the image is missing, being removed or corrupt. */
 export async function readMeta(directory: string, digest: string): Promise<Meta | undefined> {
   const home = imageDirectory(directory, digest);
-  return (await readState<Meta>(join(home, 'meta.json'))) ?? readState(join(home, 'layers.json'));
+  return readStateSync<Meta>(join(home, 'meta.json')) ?? readStateSync(join(home, 'layers.json'));
 }
 
 export function imageDirectory(directory: string, digest: string): string {

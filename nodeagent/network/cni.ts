@@ -8,6 +8,8 @@ import { toolEnvironment } from '../command.ts';
 import { tryWorkerCommand } from '../syscalls/workers.ts';
 import { cniDirectories, cniVersion, findCniPlugin } from './cni-plugins.ts';
 
+export const networkName = 'gantry';
+
 export interface CniCall {
   command: 'ADD' | 'DEL' | 'CHECK';
   /** The CNI container ID. It must be unique for as long as the attachment exists. */
@@ -54,7 +56,12 @@ export async function runPlugin(
       CNI_IFNAME: interfaceName,
       CNI_PATH: cniDirectories.join(':'),
     },
-    input: JSON.stringify({ cniVersion, name: 'gantry', ...config, ...(prevResult ? { prevResult } : {}) }),
+    input: JSON.stringify({
+      cniVersion,
+      name: networkName,
+      ...config,
+      ...(prevResult ? { prevResult } : {}),
+    }),
   });
   const answer = tryParseJson(stdout);
   if (exitCode === 0) return answer as CniResult | undefined;

@@ -11,7 +11,8 @@
  * everything.
  */
 
-import { mkdir, readdir, rm } from 'node:fs/promises';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { NetworkRates } from '../../api/kinds/tasks/bandwidth.ts';
@@ -23,6 +24,7 @@ import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Family } from '../../lib/ip-address.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { readState, readStateSync, writeStateSync } from '../../lib/state-file.ts';
+import { readIfExists } from '../cgroup/cgroup-files.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
 import { makeNamespace } from '../namespaces.ts';
@@ -31,7 +33,7 @@ import { idMapOf } from '../runtime/oci/id-mapping.ts';
 import type { NetworkNamespace, UserRange } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 import { tryWorker } from '../syscalls/workers.ts';
-import { type CniCall, type CniResult, type PluginConfig, runPlugin } from './cni.ts';
+import { type CniCall, type CniResult, networkName, type PluginConfig, runPlugin } from './cni.ts';
 import { type Addresses, familySyntax } from './ip-family.ts';
 import { routeThroughNode } from './local-routing.ts';
 import { hasRates, rateLimit, removeQueues } from './rate-limit.ts';
@@ -160,7 +162,7 @@ export class TaskNetworks {
       hairpinMode: true,
       ipam: {
         type: 'host-local',
-        dataDir: resolve(this.#options.runDirectory, 'cni'),
+        dataDir: this.#addressDirectory,
         ranges: subnets.map((subnet) => [{ subnet }]),
         routes: subnets.map((subnet) => ({ dst: familySyntax(subnet).everywhere })),
       },
@@ -183,7 +185,7 @@ export class TaskNetworks {
     if (known && (await isMounted(path)))
       return { namespace: { path, ...(known.hasUsers ? { users } : {}) }, ...addressesOf(known) };
     await this.remove(uid);
-    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     await makeNetworkNamespace(path, userRange, namespaceSysctls(this.#families(offline)));
     const hasUsers = userRange !== undefined;
     const attached = offline ? loopbackOnly : await this.#attach(uid, ports);
@@ -261,11 +263,10 @@ export class TaskNetworks {
   /** Releases the task's IP address and removes its rules and namespace. Idempotent. */
   async remove(uid: string): Promise<void> {
     const path = join(this.#directory, uid);
-    const names = await readdir(this.#directory).catch(ifMissing([]));
-    if (!names.some((name) => name.startsWith(uid))) return;
+    const files = ['', '.users', '.json', '.json.part'].map((suffix) => path + suffix);
+    if (!files.some((file) => existsSync(file))) return;
     const known = this.#attachment(uid);
     if (!known?.offline) await this.#detach(uid, known);
-    const files = ['', '.users', '.json', '.json.part'].map((suffix) => path + suffix);
     if (await tryWorker('unmountAndRemove', ...files)) return;
     await unmount(path);
     await unmount(`${path}.users`);
@@ -280,8 +281,26 @@ export class TaskNetworks {
     const mappings = known ? known.mappings : [anyMapping];
     if (mappings.length > 0) await runPlugin(call, portmap(mappings), known?.result);
     if (!known || known.rates) await runPlugin(call, rateLimit({}), known?.result);
+    if (known?.ipMasq === false && (await this.#detachWithoutPlugin(uid, known.result))) return;
     await runPlugin(call, this.#bridge(), known?.result);
     if (known?.ipMasq !== false) await removeMasquerading(uid);
+  }
+
+  /**
+   * Does what the plugins `bridge` and `host-local` do to remove a task that has no masquerading rules: deletes its veth
+   * pair, and then the file that reserves each address. Returns false if the plugins must do it.
+   */
+  async #detachWithoutPlugin(uid: string, result: CniResult): Promise<boolean> {
+    const [{ link, addresses } = { link: '', addresses: [] }] = linksOf(result);
+    const files = addresses.map((address) => join(this.#addressDirectory, networkName, address));
+    const isReserved = files.length > 0 && files.every((file) => readIfExists(file).startsWith(uid));
+    if (!isReserved || !(await tryWorker('deleteLink', link))) return false;
+    for (const file of files) rmSync(file, { force: true });
+    return true;
+  }
+
+  get #addressDirectory(): string {
+    return resolve(this.#options.runDirectory, 'cni');
   }
 
   /**

@@ -6,8 +6,8 @@
  * Invariant: no exit is missed. The agent starts watching the directory before it first scans it, and it
  * repeats the scan periodically.
  */
-import { type FSWatcher, readFileSync, statSync } from 'node:fs';
-import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { type FSWatcher, readFileSync, rmSync, statSync } from 'node:fs';
+import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { ifMissing, undefinedIfCode } from '../../lib/errors.ts';
@@ -85,7 +85,7 @@ export class ExitFiles {
   }
 
   async remove(cid: string): Promise<void> {
-    await rm(join(this.directory, cid), { force: true });
+    rmSync(join(this.directory, cid), { force: true });
   }
 
   async close(): Promise<void> {

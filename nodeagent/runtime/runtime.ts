@@ -36,6 +36,11 @@ export interface ContainerSpec {
    * `oci` driver applies it.
    */
   keptLayer?: string;
+  /**
+   * Whether `fsync` must reach the disk in the container's writable layer, although a reboot discards the layer. With
+   * cgroup v1, a limit on disk bandwidth throttles only the writes that the container syncs.
+   */
+  syncsLayer?: boolean;
   /** The container's network namespace. If unset, the container uses the host network. */
   networkNamespace?: NetworkNamespace;
   /** Whether to allocate a TTY for the standard streams. */
@@ -53,8 +58,9 @@ export interface ContainerSpec {
   /**
    * Settings for the PID namespace that the task's containers share. Unset without `shareProcessNamespace`.
    * `userRange` is the range of host UIDs and GIDs for the task's user namespace, if the task has one.
+   * `cgroupDirectory` is the directory that lists the task's processes, if the node has cgroups.
    */
-  sharedProcesses?: { userRange?: UserRange };
+  sharedProcesses?: { userRange?: UserRange; cgroupDirectory?: string };
   /** Whether the container uses the node's PID namespace. */
   hostPID?: boolean;
   /** Whether the container uses the node's IPC namespace and /dev/shm. */

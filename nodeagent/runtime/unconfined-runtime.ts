@@ -243,7 +243,7 @@ export class UnconfinedRuntime implements Runtime {
       : path.split(':').map((directory) => join(directory, command));
     for (const candidate of candidates) {
       if (mounts?.some(({ destination }) => candidate.startsWith(`${destination}/`))) return undefined;
-      const found = root.from === 'image' ? await followLinks(root.rootfs, candidate) : candidate;
+      const found = root.from === 'image' ? followLinks(root.rootfs, candidate) : candidate;
       if (found !== undefined && (await canAccess(found))) return undefined;
     }
     return `exec: ${JSON.stringify(command)}: executable file not found in $PATH`;

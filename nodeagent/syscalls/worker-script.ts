@@ -19,26 +19,55 @@ export type WorkerRequest =
     ]
   | [operation: 'mountMapped', idMap: string, ...ownersSourceAndTarget: string[]]
   | [operation: 'makeNetwork', path: string, usersPath: string, idMap: string, ...sysctls: string[]]
+  | [operation: 'deleteLink', name: string]
+  | [operation: 'rulesetGeneration']
   | [operation: 'readFifo', path: string]
   | [operation: 'removeEmpty' | 'unmountAndRemove', ...paths: string[]]
-  | [operation: 'run', input: string, variableCount: number, ...variablesAndCommand: string[]];
+  | [operation: 'run', input: string, variableCount: number, ...variablesAndCommand: string[]]
+  | [operation: 'startDaemon', cwd: string, variableCount: number, ...variablesAndCommand: string[]]
+  | [
+      operation: 'startPause',
+      cgroupDirectory: string,
+      emptyDirectory: string,
+      networkPath: string,
+      usersPath: string,
+      idMap: string,
+    ];
 
-/** The script's arguments: the numbers of mount, umount2, unshare, setns, unlinkat and memfd_create. */
-export const syscallNumbers: Partial<Record<NodeJS.Architecture, number[]>> = {
-  x64: [165, 166, 272, 308, 263, 319],
-  arm64: [40, 39, 97, 268, 35, 279],
-};
+/** The system calls whose numbers depend on the architecture. */
+export const syscallTable = {
+  mount: { x64: 165, arm64: 40 },
+  umount2: { x64: 166, arm64: 39 },
+  unshare: { x64: 272, arm64: 97 },
+  setns: { x64: 308, arm64: 268 },
+  unlinkat: { x64: 263, arm64: 35 },
+  memfd_create: { x64: 319, arm64: 279 },
+  setsid: { x64: 112, arm64: 157 },
+  setgroups: { x64: 116, arm64: 159 },
+  setresgid: { x64: 119, arm64: 149 },
+  setresuid: { x64: 117, arm64: 147 },
+  prctl: { x64: 157, arm64: 167 },
+} as const;
+
+/** Returns the script's arguments: the numbers in `syscallTable`, or none for another architecture. */
+export function syscallNumbers(architecture: NodeJS.Architecture): string[] {
+  if (architecture !== 'x64' && architecture !== 'arm64') return [];
+  return Object.values(syscallTable).map((numbers) => `${numbers[architecture]}`);
+}
 
 export const workerScript: string = String.raw`
 use strict;
-my ($mount, $umount, $unshare, $setns, $unlinkat, $memfd_create) = @ARGV;
-# These three have the same numbers on every architecture.
-my ($open_tree, $move_mount, $mount_setattr) = (428, 429, 442);
-my ($ENOENT, $EBUSY, $ENOTDIR, $ENOTEMPTY) = (2, 16, 20, 39);
+my ($${Object.keys(syscallTable).join(', $')}) = @ARGV;
+# These have the same numbers on every architecture.
+my ($open_tree, $move_mount, $close_range, $mount_setattr) = (428, 429, 436, 442);
+my ($ENOENT, $EBUSY, $EEXIST, $ENODEV, $ENOTDIR, $ENOTEMPTY) = (2, 16, 17, 19, 20, 39);
 my ($AT_FDCWD, $AT_EMPTY_PATH, $AT_REMOVEDIR, $O_CLOEXEC) = (-100, 0x1000, 0x200, 0x80000);
 my ($CLONE_NEWUSER, $CLONE_NEWNET, $MS_BIND, $UMOUNT_NOFOLLOW) = (0x10000000, 0x40000000, 0x1000, 8);
 my ($OPEN_TREE_CLONE, $MOUNT_ATTR_IDMAP, $MOVE_MOUNT_F_EMPTY_PATH) = (1, 0x100000, 4);
 my ($AF_INET, $SOCK_DGRAM, $SIOCSIFFLAGS, $IFF_UP, $MFD_CLOEXEC) = (2, 2, 0x8914, 1, 1);
+my ($AF_NETLINK, $RTM_DELLINK, $NLM_F_REQUEST, $NLM_F_ACK, $IFLA_IFNAME) = (16, 17, 1, 4, 3);
+my ($NETLINK_ROUTE, $NETLINK_NETFILTER, $NLMSG_ERROR, $NFT_MSG_GETGEN, $NFTA_GEN_ID) = (0, 12, 2, 0xa10, 1);
+my ($CLONE_NEWIPC, $CLONE_NEWPID, $PR_SET_DUMPABLE, $F_SETFD, $nobody) = (0x8000000, 0x20000000, 4, 2, 65534);
 my $agent = getppid;
 $0 = 'gantry-syscalls';
 $| = 1;
@@ -82,6 +111,48 @@ sub with_namespaces {
   waitpid($pid, 0);
 }
 
+sub new_user_namespace {
+  my $users;
+  with_namespaces($CLONE_NEWUSER, $_[0], sub { $users = opened('<', "$_[0]/user") });
+  return $users;
+}
+
+# Replaces this process with a command. The first $count words are its environment variables.
+sub execute {
+  my ($count, @words) = @_;
+  %ENV = map { split /=/, $_, 2 } splice(@words, 0, $count);
+  exec { $words[0] } @words or die "$words[0]: $!\n";
+}
+
+# Sends one netlink message. Returns the body of the response, or sets $! from an error or an acknowledgement.
+sub netlink {
+  my ($protocol, $type, $flags, $body) = @_;
+  socket(my $socket, $AF_NETLINK, $SOCK_DGRAM, $protocol) or die "socket: $!\n";
+  my $response;
+  syswrite($socket, pack('L S S x8', 16 + length $body, $type, $NLM_F_REQUEST | $flags) . $body)
+    && sysread($socket, $response, 4096) or die "netlink: $!\n";
+  close $socket;
+  $! = unpack('x4 S', $response) == $NLMSG_ERROR ? -unpack('x16 l', $response) : 0;
+  return substr($response, 16);
+}
+
+sub exit_code { return $? & 127 ? '' : $? >> 8 }
+
+sub kill_group_at_timeout { local $SIG{PIPE} = 'IGNORE'; warn "timed out\n"; kill 'KILL', -$$ }
+
+# Leaves this process with no privilege, and with none of the node's files. It never executes a program, so only a
+# process with CAP_SYS_PTRACE on the node can inspect it once it is not dumpable.
+sub enter_task {
+  my ($empty, $users) = @_;
+  chroot $empty and chdir '/' or die "$empty: $!\n";
+  call('setgroups', $setgroups, 0, 0);
+  call('setns', $setns, fileno $users, $CLONE_NEWUSER);
+  call('unshare', $unshare, $CLONE_NEWPID | $CLONE_NEWIPC);
+  # The kernel clears the capabilities only when a process stops being the namespace's root.
+  for my $id (0, $nobody) { call('set IDs', $_, $id, $id, $id) for $setresgid, $setresuid }
+  call('prctl', $prctl, $PR_SET_DUMPABLE, 0, 0, 0, 0);
+}
+
 # The kernel reports a mount point as busy, so this never reads or changes a mounted file system.
 sub remove_tree {
   my ($path) = @_;
@@ -91,7 +162,7 @@ sub remove_tree {
   alarm 5;
   while (syscall($unlinkat, $AT_FDCWD, $path, $flags) < 0 && $! != $ENOENT) {
     if ($! == $ENOTDIR && $flags) { $flags = 0 }
-    elsif ($! == $EBUSY) { call("umount $path", $umount, $path, $UMOUNT_NOFOLLOW) }
+    elsif ($! == $EBUSY) { call("umount $path", $umount2, $path, $UMOUNT_NOFOLLOW) }
     elsif ($! == $ENOTEMPTY && !$is_emptied++) {
       opendir(my $directory, $path) or die "$path: $!\n";
       while (defined(my $name = readdir $directory)) { remove_tree("$path/$name") if $name ne '.' && $name ne '..' }
@@ -110,8 +181,7 @@ my %operations = (
   },
   mountMapped => sub {
     my ($id_map, @mounts) = @_;
-    my $users;
-    with_namespaces($CLONE_NEWUSER, $id_map, sub { $users = opened('<', "$_[0]/user") });
+    my $users = new_user_namespace($id_map);
     my $attributes = pack('QQQQ', $MOUNT_ATTR_IDMAP, 0, 0, fileno $users);
     while (my ($owners, $source, $target) = splice(@mounts, 0, 3)) {
       my $tree = call("open_tree $source", $open_tree, $AT_FDCWD, $source, $OPEN_TREE_CLONE | $O_CLOEXEC);
@@ -144,6 +214,16 @@ my %operations = (
     });
     return;
   },
+  deleteLink => sub {
+    netlink($NETLINK_ROUTE, $RTM_DELLINK, $NLM_F_ACK, pack('x16 S S Z16', 20, $IFLA_IFNAME, $_[0]));
+    die "$_[0]: $!\n" if $! && $! != $ENODEV;
+    return;
+  },
+  rulesetGeneration => sub {
+    my ($attribute, $generation) = unpack('x6 S N', netlink($NETLINK_NETFILTER, $NFT_MSG_GETGEN, 0, pack('x4')));
+    die "nftables: $!\n" if $! || $attribute != $NFTA_GEN_ID;
+    return $generation;
+  },
   readFifo => sub {
     alarm 10;
     length contents(opened('<', $_[0])) or die "$_[0] is empty\n";
@@ -153,18 +233,62 @@ my %operations = (
   removeEmpty => sub { rmdir $_ or $! == $ENOENT or die "$_: $!\n" for @_; return },
   unmountAndRemove => sub { remove_tree($_) for @_; return },
   run => sub {
-    my ($input, $count, @words) = @_;
+    my ($input, @command) = @_;
     my ($in, $out, $err) = map { opened('+<&=', call('memfd_create', $memfd_create, 'io', $MFD_CLOEXEC)) } 1 .. 3;
     syswrite($in, $input) == length $input && sysseek($in, 0, 0) or die "input: $!\n";
     my $pid = fork // die "fork: $!\n";
     if (!$pid) {
-      %ENV = map { split /=/, $_, 2 } splice(@words, 0, $count);
       open(STDIN, '<&', $in) && open(STDOUT, '>&', $out) && open(STDERR, '>&', $err) or die "dup: $!\n";
-      exec { $words[0] } @words or die "$words[0]: $!\n";
+      execute(@command);
     }
-    local $SIG{ALRM} = sub { local $SIG{PIPE} = 'IGNORE'; warn "timed out\n"; kill 'KILL', -$$ };
+    local $SIG{ALRM} = \&kill_group_at_timeout;
     waitpid($pid, 0);
-    return ($? & 127 ? '' : $? >> 8, map { seek($_, 0, 0); contents($_) } $out, $err);
+    return (exit_code(), map { seek($_, 0, 0); contents($_) } $out, $err);
+  },
+  # Runs a program that detaches itself. Returns its exit code, and the first line that it writes to descriptor 3.
+  startDaemon => sub {
+    my ($cwd, @command) = @_;
+    pipe(my $report, my $tell) or die "pipe: $!\n";
+    my $pid = fork // die "fork: $!\n";
+    if (!$pid) {
+      close $report;
+      # Descriptor 3 is the lowest free one now.
+      my $third = opened('>&', $tell);
+      fileno $third == 3 && fcntl($third, $F_SETFD, 0) or die "dup: $!\n";
+      open(STDIN, '<', '/dev/null') && open(STDOUT, '>', '/dev/null') && open(STDERR, '>', '/dev/null') or die;
+      eval { chdir $cwd or die "$cwd: $!\n"; execute(@command) };
+      syswrite($third, $@);
+      exit 127;
+    }
+    close $tell;
+    local $SIG{ALRM} = \&kill_group_at_timeout;
+    my $line = readline($report) // '';
+    waitpid($pid, 0);
+    return (exit_code(), $line);
+  },
+  # Starts process 1 of a task's shared PID and IPC namespaces, which only reaps orphans. Returns its PID.
+  startPause => sub {
+    my ($cgroup, $empty, $network_path, $users_path, $id_map) = @_;
+    my $users = $users_path ? opened('<', $users_path) : new_user_namespace($id_map);
+    mkdir $cgroup or $! == $EEXIST or die "$cgroup: $!\n";
+    pipe(my $report, my $tell) or die "pipe: $!\n";
+    my $pid = fork // die "fork: $!\n";
+    if (!$pid) {
+      put("$cgroup/cgroup.procs", $$);
+      if ($network_path) { my $network = opened('<', $network_path); call('setns', $setns, fileno $network, $CLONE_NEWNET) }
+      call('setsid', $setsid);
+      $0 = 'pause';
+      $SIG{CHLD} = 'IGNORE';
+      enter_task($empty, $users);
+      my $pause = fork // die "fork: $!\n";
+      if ($pause) { syswrite($tell, $pause); exit }
+      call('close_range', $close_range, 0, 0x7fffffff, 0);
+      sleep while 1;
+    }
+    close $tell;
+    my $pause = contents($report) or die "the pause process did not start\n";
+    waitpid($pid, 0);
+    return $pause;
   },
 );
 

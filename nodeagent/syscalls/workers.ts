@@ -16,7 +16,8 @@ import { type CommandOptions, type CommandOutcome, toolEnvironment } from '../co
 import { tryStartCommand } from '../start-command.ts';
 import { syscallNumbers, type WorkerRequest, workerScript } from './worker-script.ts';
 
-const idleMs = 10_000;
+/** Longer than the interval of the agent's firewall checks, so that one worker serves them all. */
+const idleMs = 15_000;
 /** The workers without a request. The last one is used first, so that those of a burst expire. */
 const idle: Worker[] = [];
 let isSupported: boolean | undefined;
@@ -26,7 +27,7 @@ export function hasWorkers(): boolean {
   isSupported ??=
     process.platform === 'linux' &&
     process.getuid?.() === 0 &&
-    process.arch in syscallNumbers &&
+    syscallNumbers(process.arch).length > 0 &&
     findProgram('perl') !== undefined;
   return isSupported;
 }
@@ -57,11 +58,16 @@ export async function tryWorkerCommand(
   { input = '', env = toolEnvironment }: Pick<CommandOptions, 'env'> & { input?: string } = {},
 ): Promise<CommandOutcome> {
   if (!hasWorkers()) return tryStartCommand(command, args, { input, env });
-  const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
-  return callWorker('run', input, variables.length, ...variables, command, ...args).then(
+  return callWorker('run', input, ...variablesOf(env), command, ...args).then(
     ([code, stdout = '', stderr = '']) => ({ exitCode: code ? Number(code) : undefined, stdout, stderr }),
     (error: unknown) => ({ exitCode: undefined, stdout: '', stderr: messageOf(error) }),
   );
+}
+
+/** Returns the words that give a command of a worker its environment. */
+export function variablesOf(env: NodeJS.ProcessEnv): [count: number, ...variables: string[]] {
+  const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+  return [variables.length, ...variables];
 }
 
 class Worker {
@@ -72,7 +78,7 @@ class Worker {
   #errors = '';
 
   constructor() {
-    const args = ['-e', workerScript, ...(syscallNumbers[process.arch] ?? []).map(String)];
+    const args = ['-e', workerScript, ...syscallNumbers(process.arch)];
     // After a timeout, a worker kills its own process group.
     const child = spawn('perl', args, { cwd: '/', env: toolEnvironment, detached: true });
     this.#child = child;

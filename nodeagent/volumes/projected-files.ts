@@ -7,21 +7,22 @@
  */
 import { createHash } from 'node:crypto';
 import {
-  chmod,
-  chown,
-  lstat,
-  mkdir,
-  readdir,
-  readlink,
-  rename,
-  rm,
-  stat,
-  symlink,
-  writeFile,
-} from 'node:fs/promises';
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { lstat, mkdir, rm, stat } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import type { Projection } from '../../api/kinds/tasks/volume-types/file-sources.ts';
-import { ifMissing, undefinedIfCode } from '../../lib/errors.ts';
+import { hasCode, tryOrUndefined } from '../../lib/errors.ts';
+import { forEachInTurns } from '../../lib/in-turns.ts';
 import type { ConfigData } from './config-source.ts';
 
 export interface ProjectedFile {
@@ -48,24 +49,33 @@ export function projectedFiles(data: ConfigData, projection: Projection, owner: 
   });
 }
 
+/**
+ * Most volumes have a few small files, for which synchronous calls are several times cheaper (design 0008). In a larger
+ * volume, the agent's other work gets a turn after this many files.
+ */
+const filesPerTurn = 32;
+
+const forEachFile = <T>(files: readonly T[], use: (file: T) => void): Promise<void> =>
+  forEachInTurns(files, use, filesPerTurn);
+
 export async function writeProjected(directory: string, files: readonly ProjectedFile[]): Promise<void> {
   const version = `..${hashOf(files)}`;
-  if ((await currentVersion(directory)) !== version) {
+  if (currentVersion(directory) !== version) {
     await writeVersion(directory, version, files);
     const link = join(directory, '..data_next');
-    await rm(link, { force: true });
-    await symlink(version, link);
-    await rename(link, join(directory, '..data'));
+    rmSync(link, { force: true });
+    symlinkSync(version, link);
+    renameSync(link, join(directory, '..data'));
   }
   await linkNames(directory);
-  for (const name of await readdir(directory))
+  for (const name of readdirSync(directory))
     if (name.startsWith('..') && name !== '..data' && name !== version)
       await rm(join(directory, name), { recursive: true, force: true });
 }
 
 /** Returns the name of the directory that `..data` points to, or undefined before the first write. */
-export function currentVersion(directory: string): Promise<string | undefined> {
-  return readlink(join(directory, '..data')).catch(() => undefined);
+export function currentVersion(directory: string): string | undefined {
+  return tryOrUndefined(() => readlinkSync(join(directory, '..data')));
 }
 
 async function writeVersion(
@@ -74,17 +84,17 @@ async function writeVersion(
   files: readonly ProjectedFile[],
 ): Promise<void> {
   const draft = join(directory, `${version}.part`);
-  await rm(draft, { recursive: true, force: true });
-  await rm(join(directory, version), { recursive: true, force: true });
-  await mkdir(draft, { mode: 0o755 });
-  for (const { path, mode, content, group } of files) {
+  for (const old of [draft, join(directory, version)])
+    if (existsSync(old)) await rm(old, { recursive: true, force: true });
+  mkdirSync(draft, { mode: 0o755 });
+  await forEachFile(files, ({ path, mode, content, group }) => {
     const file = join(draft, path);
-    await mkdir(dirname(file), { recursive: true, mode: 0o755 });
-    await writeFile(file, content, { mode: 0o600 });
-    if (group !== undefined) await chown(file, 0, group);
-    await chmod(file, group === undefined ? mode : mode | 0o440);
-  }
-  await rename(draft, join(directory, version));
+    if (path.includes('/')) mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
+    writeFileSync(file, content, { mode: 0o600 });
+    if (group !== undefined) chownSync(file, 0, group);
+    chmodSync(file, group === undefined ? mode : mode | 0o440);
+  });
+  renameSync(draft, join(directory, version));
 }
 
 /**
@@ -94,17 +104,29 @@ async function writeVersion(
 async function linkNames(volume: string, path = ''): Promise<void> {
   const directory = join(volume, path);
   const targetOf = (name: string): string => relative(directory, join(volume, '..data', path, name));
-  const wanted = await readdir(join(volume, '..data', path)).catch(ifMissing<string[]>([]));
-  const present = await readdir(directory, { withFileTypes: true });
+  const source = join(volume, '..data', path);
+  const wanted = existsSync(`${source}/`) ? readdirSync(source) : [];
+  const present = readdirSync(directory, { withFileTypes: true });
   const [wantedNames, presentNames] = [new Set(wanted), new Set(present.map(({ name }) => name))];
   for (const entry of present.filter(({ name }) => path !== '' || !name.startsWith('..'))) {
     const file = join(directory, entry.name);
     if (entry.isDirectory()) await linkNames(volume, join(path, entry.name));
-    else if (!wantedNames.has(entry.name) && (await readlink(file).catch(() => '')) === targetOf(entry.name))
+    else if (
+      !wantedNames.has(entry.name) &&
+      tryOrUndefined(() => readlinkSync(file)) === targetOf(entry.name)
+    )
       await rm(file, { force: true });
   }
-  for (const name of wanted.filter((each) => !presentNames.has(each)))
-    await symlink(targetOf(name), join(directory, name)).catch(undefinedIfCode('EEXIST'));
+  await forEachFile(
+    wanted.filter((name) => !presentNames.has(name)),
+    (name) => {
+      try {
+        symlinkSync(targetOf(name), join(directory, name));
+      } catch (error) {
+        if (!hasCode(error, 'EEXIST')) throw error;
+      }
+    },
+  );
 }
 
 /**

@@ -9,6 +9,7 @@ import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 // The extension of TaskMeta below works only if the type checker has loaded Vitest first.
 import type {} from 'vitest';
+import { isIsolated } from './isolated-network.ts';
 
 export interface Prerequisite {
   isMet: boolean;
@@ -43,6 +44,11 @@ export function program(name: string): Prerequisite {
 export const linux: Prerequisite = {
   isMet: process.platform === 'linux',
   reason: 'this system is not Linux',
+};
+
+export const ownNetwork: Prerequisite = {
+  isMet: isIsolated,
+  reason: 'the tests do not run in a network namespace of their own',
 };
 
 /** The root of an ordinary container can neither mount nor create namespaces. */

@@ -4,13 +4,15 @@
  */
 // This module uses child_process instead of the execa library. execa's extra CPU cost would slow down the
 // start of every task (docs/design/0008).
-import { spawn } from 'node:child_process';
+import { type StdioOptions, spawn } from 'node:child_process';
+import { resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { systemClock } from '../../../lib/clock.ts';
 import { tryParseJson } from '../../../lib/json.ts';
 import { signalGroup } from '../../../lib/process-group.ts';
 import { readIfExists } from '../../cgroup/cgroup-files.ts';
 import { toolEnvironment } from '../../command.ts';
+import { callWorker, hasWorkers, variablesOf } from '../../syscalls/workers.ts';
 import { signalProcess } from '../process-id.ts';
 import type { ContainerStartFailure } from '../runtime.ts';
 
@@ -45,30 +47,64 @@ export interface SupervisorOptions {
 export async function createUnderConmon(
   options: SupervisorOptions,
 ): Promise<ContainerStartFailure | undefined> {
-  const [command = '', ...args] = [...(options.launcher ?? []), options.conmon, ...argumentsOf(options)];
-  const supervisor = spawn(command, args, {
-    cwd: options.bundle,
-    env: { ...toolEnvironment, _OCI_SYNCPIPE: '3' },
-    stdio: ['ignore', 'ignore', 'ignore', 'pipe'],
-    detached: true,
-  });
-  const ended = new Promise<string>((resolve) => {
-    supervisor.once('error', ({ message }) => resolve(message));
-    supervisor.once('exit', (exitCode) =>
-      resolve(`conmon exited with code ${exitCode} without reporting a result`),
-    );
-  });
-  const pipe = supervisor.stdio[3] as Readable;
   const { timeoutMs = 60_000 } = options;
+  const command = [...(options.launcher ?? []), options.conmon, ...argumentsOf(options)];
+  const timeout = new AbortController();
   const limit = systemClock.after(timeoutMs, () => {
-    if (supervisor.pid !== undefined) signalGroup(supervisor.pid, 'SIGKILL');
+    timeout.abort(new Error(`conmon did not create the container within ${timeoutMs} ms`));
     killConmon(options);
-    pipe.destroy(new Error(`conmon did not create the container within ${timeoutMs} ms`));
   });
-  const [line, end] = await Promise.all([firstLine(pipe), ended]).finally(() => limit.cancel());
+  const start = hasWorkers()
+    ? startByWorker(command, options.bundle)
+    : startAsChild(command, options.bundle, timeout.signal);
+  const { line, exitCode } = await start.finally(() => {
+    limit.cancel();
+    timeout.signal.throwIfAborted();
+  });
   const answer = tryParseJson<{ data: number; message?: string }>(line);
   if (answer && answer.data > 0) return undefined;
-  return { reason: 'ContainerCannotRun', message: (answer?.message ?? end).trim() };
+  const message =
+    answer?.message ?? (line || `conmon exited with code ${exitCode} without reporting a result`);
+  return { reason: 'ContainerCannotRun', message: message.trim() };
+}
+
+interface Report {
+  /** What conmon wrote to its sync pipe, or why it could not be executed. */
+  line: string;
+  /** The exit code of the process that forked the daemon. */
+  exitCode: string;
+}
+
+const environment = (): NodeJS.ProcessEnv => ({ ...toolEnvironment, _OCI_SYNCPIPE: '3' });
+
+async function startByWorker(command: readonly string[], cwd: string): Promise<Report> {
+  const [exitCode = '', line = ''] = await callWorker(
+    'startDaemon',
+    resolve(cwd),
+    ...variablesOf(environment()),
+    ...command,
+  );
+  return { line, exitCode };
+}
+
+async function startAsChild(
+  [program = '', ...args]: readonly string[],
+  cwd: string,
+  signal: AbortSignal,
+): Promise<Report> {
+  const stdio: StdioOptions = ['ignore', 'ignore', 'ignore', 'pipe'];
+  const child = spawn(program, args, { cwd, env: environment(), stdio, detached: true });
+  const ended = new Promise<Report>((settle) => {
+    child.once('error', ({ message }) => settle({ line: message, exitCode: '' }));
+    child.once('exit', (code) => settle({ line: '', exitCode: `${code}` }));
+  });
+  const pipe = child.stdio[3] as Readable;
+  signal.addEventListener('abort', () => {
+    if (child.pid !== undefined) signalGroup(child.pid, 'SIGKILL');
+    pipe.destroy(signal.reason);
+  });
+  const [line, end] = await Promise.all([firstLine(pipe), ended]);
+  return line ? { ...end, line } : end;
 }
 
 /** Kills the daemonized conmon process. If runc is still creating the container, runc exits too. */

@@ -3,20 +3,20 @@
  * reopen /dev/stdout. runc changes the owner itself only for containers without a user namespace. With a user
  * namespace, the pipes would stay owned by the host's root.
  */
-import { chown, stat } from 'node:fs/promises';
+import { chownSync, statSync } from 'node:fs';
 import type { ContainerSpec } from '../runtime.ts';
 
 /**
  * Makes the container's user the owner of its stdio pipes. Call after creating the container and before
  * starting it.
  */
-export async function chownStdioPipes(
+export function chownStdioPipes(
   pid: number,
   { userRange, user = { uid: 0, gid: 0 } }: Pick<ContainerSpec, 'userRange' | 'user'>,
-): Promise<void> {
+): void {
   if (!userRange) return;
   for (const stream of [0, 1, 2]) {
     const path = `/proc/${pid}/fd/${stream}`;
-    if ((await stat(path)).isFIFO()) await chown(path, userRange.base + user.uid, userRange.base + user.gid);
+    if (statSync(path).isFIFO()) chownSync(path, userRange.base + user.uid, userRange.base + user.gid);
   }
 }

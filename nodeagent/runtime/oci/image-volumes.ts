@@ -29,7 +29,7 @@ export async function imageVolumes(
     own.map(async (destination, index) => {
       const source = join(home, `${index}`);
       await mkdir(source, { mode: 0o755 });
-      await fill(source, (await followLinks(root.rootfs, destination)) ?? '');
+      await fill(source, followLinks(root.rootfs, destination) ?? '');
       return { source, destination, readOnly: false };
     }),
   );

@@ -10,7 +10,7 @@
  *
  * Invariant: the bundle is created first and deleted last, so a listing of containers never misses one.
  */
-import { chmodSync, constants, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, constants, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { access, open, readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
@@ -51,6 +51,7 @@ import { deleteExited } from './exited-container.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from './host-facts.ts';
 import { imageVolumes } from './image-volumes.ts';
 import { returnKeptLayer, takeKeptLayer } from './kept-layer.ts';
+import { isPauseProcess, startPauseProcess } from './pause-process.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';
 import { needsHolder, ProcessHolders } from './process-holders.ts';
 import { prepareContainerFiles, type RootfsOptions } from './root-filesystem.ts';
@@ -100,7 +101,11 @@ export class OciRuntime implements Runtime {
     this.#options = { runc: 'runc', seccompDirectory, ...options };
     this.#runc = new DefaultRunc(this.#options.runc, join(options.runDirectory, 'runc'));
     this.#exits = new ExitFiles(join(options.runDirectory, 'exits'), { logger: options.logger });
-    this.#holders = new ProcessHolders({ runtime: this, rootDirectory: options.rootDirectory });
+    this.#holders = new ProcessHolders({
+      runtime: this,
+      startProcess: (cid, spec) => this.#startPauseProcess(cid, spec),
+      rootDirectory: options.rootDirectory,
+    });
   }
 
   version(): Promise<string> {
@@ -146,10 +151,18 @@ export class OciRuntime implements Runtime {
       terminal: spec.terminal ?? false,
       stdin: spec.stdin,
     });
-    if (!refusal && spec.userRange) await chownStdioPipes(this.#createdPid(spec.cid), spec);
+    if (!refusal && spec.userRange) chownStdioPipes(this.#createdPid(spec.cid), spec);
     if (!refusal && !hasCgroups && (spec.hostPID || holder || spec.processesOf !== undefined))
       await markProcesses(this.#createdPid(spec.cid), container.runDirectory);
     return refusal;
+  }
+
+  /** Gives the process the files of a running container, so that it is listed and observed like one. */
+  async #startPauseProcess(cid: string, spec: ContainerSpec): Promise<{ pid: number } | undefined> {
+    mkdirSync(this.#bundle(cid), { recursive: true, mode: 0o711 });
+    const identity = await startPauseProcess(this.#container(cid), spec);
+    if (identity) writeStateSync(this.#identityFile(cid), identity);
+    return identity;
   }
 
   /** Records a container's runtime, so that a later agent can manage the container whatever its flags are. */
@@ -171,7 +184,8 @@ export class OciRuntime implements Runtime {
   }
 
   /** Creates a container's directories on the node, starting with the container's OCI bundle directory. */
-  #createDirectories({ cid, logPath, userRange, networkNamespace }: ContainerSpec): RootfsOptions {
+  #createDirectories(spec: ContainerSpec): RootfsOptions {
+    const { cid, logPath, userRange, networkNamespace, keptLayer, syncsLayer } = spec;
     const [bundle, runDirectory] = [this.#bundle(cid), this.#runDirectory(cid)];
     const mounts = join(runDirectory, 'mounts');
     // Make the directories above the container's root searchable by all users. With a user namespace, the
@@ -185,7 +199,8 @@ export class OciRuntime implements Runtime {
       dirname(logPath),
     ];
     for (const directory of closed) mkdirSync(directory, { recursive: true, mode: 0o700 });
-    return { bundle, mounts, userRange, needsSysfs: networkNamespace?.users === undefined };
+    const isVolatile = keptLayer === undefined && !syncsLayer;
+    return { bundle, mounts, userRange, needsSysfs: networkNamespace?.users === undefined, isVolatile };
   }
 
   #hostFacts(): Promise<HostFacts> {
@@ -231,7 +246,7 @@ export class OciRuntime implements Runtime {
     if (program !== this.#runc || !(await this.#deleteWithoutRunc(container)))
       await this.#forceDelete(program, container);
     program.afterDelete(container);
-    await rm(join(this.#socketDirectory, cid), { recursive: true, force: true });
+    rmSync(join(this.#socketDirectory, cid), { recursive: true, force: true });
     await removeScratchDirectory(container.runDirectory);
     await this.#exits.remove(cid);
     await returnKeptLayer(container.bundle);
@@ -244,13 +259,16 @@ export class OciRuntime implements Runtime {
     const { cid } = container;
     if (this.#options.hasCgroups === false) return false;
     const holder = isHolderId(cid) ? this.#identity(cid) : undefined;
+    const isProcess = isHolderId(cid) && isPauseProcess(container);
+    const hasExited = (): boolean =>
+      isProcess ? !holder || !isRunning(holder) : this.#exits.read(cid) !== undefined;
     if (holder?.startTicks !== undefined && isRunning(holder)) {
       // A holder is process 1, so the kernel kills the rest of its PID namespace.
       signalProcess(holder.pid, 'KILL');
       const intervalMs = doublingInterval(10, 200);
-      await poll(() => this.#exits.read(cid), { clock: systemClock, intervalMs, timeoutMs: holderExitMs });
+      await poll(hasExited, { clock: systemClock, intervalMs, timeoutMs: holderExitMs });
     }
-    return this.#exits.read(cid) !== undefined && deleteExited(this.#runc.root, container);
+    return hasExited() && (isProcess || deleteExited(this.#runc.root, container));
   }
 
   async #forceDelete(program: RuntimeProgram, container: OciContainer): Promise<void> {

@@ -2,6 +2,7 @@
  * Implements `shareProcessNamespace` with a small "holder" container, like the Kubernetes pause container.
  * The holder owns the task's PID namespace, so that the other containers can exit independently. It also
  * reaps orphaned processes. If a runtime has its own kernel, every task has a holder, which owns the sandbox.
+ * Where it can, the runtime starts a plain process in place of that container (pause-process.ts).
  *
  * Each container that shares the namespace stores the holder's ID in the file `<bundle>/holder`.
  *
@@ -22,6 +23,8 @@ import { runtimeTypeOf } from './runtimes/runtime-types.ts';
 
 export interface ProcessHoldersOptions {
   runtime: Pick<Runtime, 'create' | 'start' | 'state' | 'delete'>;
+  /** Starts the holder `cid` of the container `spec` as a plain process. Returns undefined if it must be a container. */
+  startProcess?: (cid: string, spec: ContainerSpec) => Promise<{ pid: number } | undefined>;
   rootDirectory: string;
 }
 
@@ -59,6 +62,8 @@ export class ProcessHolders {
         if (state.status === 'running') return state;
         await runtime.delete(cid);
       }
+      const process = await this.#options.startProcess?.(cid, spec);
+      if (process) return process;
       const handler = spec.handler?.name;
       if (runtimeTypeOf(handler).takesAddresses?.(handler) && spec.networkNamespace)
         await restoreAddresses(spec.networkNamespace);

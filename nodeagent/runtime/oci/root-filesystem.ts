@@ -31,6 +31,8 @@ export interface RootfsOptions {
    * is not owned by the container's user namespace.
    */
   needsSysfs: boolean;
+  /** Whether the writable layer may ignore `fsync`. */
+  isVolatile: boolean;
 }
 
 /**
@@ -121,7 +123,7 @@ async function mountPoints(mounts: readonly BindMount[], place: string): Promise
 async function mountOverlay(
   { layers, digest }: Extract<ContainerRoot, { from: 'image' }>,
   image: string,
-  { bundle, mounts, userRange }: RootfsOptions,
+  { bundle, mounts, userRange, isVolatile }: RootfsOptions,
 ): Promise<string> {
   const [upper, work, merged] = [resolve(bundle, 'upper'), resolve(bundle, 'work'), resolve(mounts, 'root')];
   for (const directory of [upper, work, merged]) mkdirSync(directory, { recursive: true, mode: 0o755 });
@@ -130,7 +132,9 @@ async function mountOverlay(
   const options = `lowerdir=${lower.join(':')},upperdir=${upper},workdir=${work}${overlayAttributes}`;
   // Image garbage collection finds the images in use by their directories in the mount table.
   const name = layers ? `${imageDirectory('/', digest)}/layers` : 'overlay';
-  if (await tryWorker('mount', 'overlay', name, merged, 0, options, resolve(image))) return merged;
+  // Without `volatile` (Linux 5.10), the unmount syncs the node's whole file system just before the layer is deleted.
+  const data = isVolatile ? `${options},volatile` : options;
+  if (await tryWorker('mount', 'overlay', name, merged, 0, data, resolve(image))) return merged;
   await runStartCommand('mount', ['-t', 'overlay', name, '-o', options, merged], {
     cwd: image,
     env: overlayEnvironment,

@@ -2,7 +2,7 @@
  * The read-only volumes whose files the agent writes and updates: `configMap`, `secret`, `downwardAPI` and
  * `projected`. Each of the first three is a projected volume with a single source.
  */
-import { mkdir } from 'node:fs/promises';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode } from '../../../lib/errors.ts';
 import { formatConfigRef } from '../config-source.ts';
@@ -65,13 +65,15 @@ function filePlugin<Source>(contentOf: (source: Source) => Content): { inline: I
 
 async function write(volume: TaskVolume, content: Content): Promise<void> {
   const { name, directory, record } = volume;
-  const files = await volumeFiles({ name, ...content }, volume).catch(async (error: unknown) => {
+  const files = await volumeFiles({ name, ...content }, volume).catch((error: unknown) => {
     // If an earlier write has succeeded, keep its files until the source can be read again.
-    if ((await currentVersion(directory)) === undefined) throw error;
+    if (currentVersion(directory) === undefined) throw error;
   });
   if (!files) return;
-  await mkdir(directory, { recursive: true, mode: 0o755 });
-  if (holdsSecrets(content)) await mountTmpfs(directory, ['mode=0755', `size=${maxSecretBytes}`]);
+  mkdirSync(directory, { recursive: true, mode: 0o755 });
+  // A volume that has files is mounted already, so a refresh need not read the mount table.
+  if (holdsSecrets(content) && currentVersion(directory) === undefined)
+    await mountTmpfs(directory, ['mode=0755', `size=${maxSecretBytes}`]);
   const group = record.task.spec.securityContext?.fsGroup;
   await writeProjected(directory, group === undefined ? files : files.map((file) => ({ ...file, group })));
 }
@@ -83,7 +85,7 @@ async function openFile(
   request: OpenRequest,
 ): Promise<MountSource> {
   const { subPath = '', place } = request;
-  const version = (await currentVersion(directory)) ?? '';
+  const version = currentVersion(directory) ?? '';
   try {
     return await bindOpened(await openBelow(join(directory, version), subPath), request);
   } catch (error) {
@@ -92,7 +94,7 @@ async function openFile(
       const lack = keysOf ? `${keysOf} has no key` : `volume ${JSON.stringify(name)} has no file`;
       throw new Error(`${lack} ${JSON.stringify(subPath)}`, { cause: error });
     }
-    await mkdir(place, { recursive: true, mode: 0o755 });
+    mkdirSync(place, { recursive: true, mode: 0o755 });
     return { source: place, origin: place };
   }
 }

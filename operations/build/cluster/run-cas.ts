@@ -45,7 +45,7 @@ export async function addPrivateCas(bundle: string, caDirectory: string): Promis
   const [file, source] = [join(bundle, 'config.json'), join(bundle, 'cas')];
   const config = JSON.parse(await readFile(file, 'utf8')) as ContainerConfig;
   const root = resolve(bundle, config.root.path);
-  const ofImage = (await Promise.all(usualCaFiles.map((path) => readImageFile(root, path)))).find(Boolean);
+  const ofImage = usualCaFiles.map((path) => readImageFile(root, path)).find(Boolean);
   // An image without a bundle gets the public CAs too, because the variables replace a program's own list.
   const ofNode = await readFile(join(caDirectory, ofImage ? privateCasFile : trustedCasFile), 'utf8');
   await mkdir(source);

@@ -15,16 +15,13 @@ type Counts = Record<string, number>;
 /** The agent reads its routes and its firewall every few seconds, with or without tasks. */
 const periodic = /^ip -json (-\d route|address) show|^nft -json list chains|^ip6?tables --wait -S$/;
 
-const syncs = { sync: 1, 'sync at unmount': 1 };
-
 /** Returns what a line of strace's output counts as, if anything. */
 function costOf(line: string): string | undefined {
   if (/\b(fsync|fdatasync|syncfs|sync)\(/.test(line)) return 'sync';
-  if (/\bmount\(.*lowerdir=/.test(line)) return 'sync at unmount';
+  if (/\bmount\(.*lowerdir=/.test(line)) return line.includes(',volatile') ? undefined : 'sync at unmount';
   const [path = '', ...args] = /\bexecve\("[^"]*", \["(.*)"\S*\]/.exec(line)?.[1]?.split('", "') ?? [];
   const name = basename(path);
-  // A holder may be killed before its shell has started `sleep`.
-  if (name === '' || name === 'sleep' || periodic.test([name, ...args].join(' '))) return undefined;
+  if (name === '' || periodic.test([name, ...args].join(' '))) return undefined;
   if (name === 'nft') return args[0]?.startsWith('add element') ? 'nft add element' : 'nft';
   if (name !== 'runc') return name;
   // Some versions of runc execute `init` twice.
@@ -77,14 +74,14 @@ export function taskCostSuite(cluster: LocalCluster, namespace: string): void {
   }
 
   describe('a short task', needs(program('strace')), () => {
-    it('of a Job starts only the engines, syncs only its log and its root, and reloads no rules', async () => {
+    it('of a Job starts only the engines, syncs only its log, and reloads no rules', async () => {
       const submit = (job: string) =>
         cluster.kubectl('create', 'job', job, '-n', namespace, '--image=busybox', '--', 'true');
-      const network = { bridge: 2, 'host-local': 2, 'nft add element': 1 };
-      await expectCost('plain', submit, { ...network, conmon: 1, 'runc create': 1, true: 1, ...syncs });
+      const network = { bridge: 1, 'host-local': 1, 'nft add element': 1 };
+      await expectCost('plain', submit, { ...network, conmon: 1, 'runc create': 1, true: 1, sync: 1 });
     });
 
-    it('of gantry run starts only its two containers, and syncs only its log and its root', async () => {
+    it('of gantry run starts only one container, and syncs only its log', async () => {
       const cwd = scratch('upload');
       mkdirSync(cwd);
       writeFileSync(join(cwd, 'data'), 'rows');
@@ -95,7 +92,7 @@ export function taskCostSuite(cluster: LocalCluster, namespace: string): void {
         });
         expect(result).toMatchObject({ exitCode: 0, stdout: 'rows' });
       };
-      await expectCost('run', submit, { conmon: 2, 'runc create': 2, sh: 1, cat: 1, ...syncs });
+      await expectCost('run', submit, { conmon: 1, 'runc create': 1, cat: 1, sync: 1 });
     });
   });
 }

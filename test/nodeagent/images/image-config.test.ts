@@ -28,46 +28,53 @@ describe('userOf', () => {
     return rootfs;
   }
 
-  it('defaults to root', async () => {
-    expect(await userOf({}, {}, undefined)).toEqual({ uid: 0, gid: 0 });
+  it('defaults to root', () => {
+    expect(userOf({}, {}, undefined)).toEqual({ uid: 0, gid: 0 });
   });
 
-  it("uses the image's numeric user unless the task sets runAsUser", async () => {
-    expect(await userOf({}, { User: '7:8' }, undefined)).toEqual({ uid: 7, gid: 8 });
-    expect(await userOf({ runAsUser: 9 }, { User: '7:8' }, undefined)).toEqual({ uid: 9, gid: 0 });
+  it("uses the image's numeric user unless the task sets runAsUser", () => {
+    expect(userOf({}, { User: '7:8' }, undefined)).toEqual({ uid: 7, gid: 8 });
+    expect(userOf({ runAsUser: 9 }, { User: '7:8' }, undefined)).toEqual({ uid: 9, gid: 0 });
   });
 
-  it("looks up the user and its groups in the image's /etc/passwd and /etc/group", async () => {
+  it("looks up the user and its groups in the image's /etc/passwd and /etc/group", () => {
     const rootfs = imageRoot();
     writeFileSync(join(rootfs, 'etc/passwd'), 'root:x:0:0::/:\ndb:x:70:71::/:\n');
     writeFileSync(join(rootfs, 'etc/group'), 'root:x:0:\ndb:x:71:\ncerts:x:80:web,db\nweb:x:90:web\n');
     const db = { uid: 70, gid: 71 };
-    expect(await userOf({}, { User: 'db' }, rootfs)).toEqual(db);
-    expect(await userOf({ runAsUser: 70 }, { User: 'root' }, rootfs)).toEqual(db);
-    expect(await groupsOf(db, rootfs)).toEqual([80]);
+    expect(userOf({}, { User: 'db' }, rootfs)).toEqual(db);
+    expect(userOf({ runAsUser: 70 }, { User: 'root' }, rootfs)).toEqual(db);
+    expect(groupsOf(db, rootfs)).toEqual([80]);
   });
 
-  it('resolves symbolic links within the image root', async () => {
+  it('resolves symbolic links within the image root', () => {
     const rootfs = imageRoot();
     mkdirSync(join(rootfs, 'usr/share'), { recursive: true });
     writeFileSync(join(rootfs, 'usr/share/accounts'), 'db:x:70:71::/:\n');
     symlinkSync('/usr/link', join(rootfs, 'etc/passwd'));
     symlinkSync('../../../usr/share/accounts', join(rootfs, 'usr/link'));
-    expect(await userOf({}, { User: 'db' }, rootfs)).toEqual({ uid: 70, gid: 71 });
+    expect(userOf({}, { User: 'db' }, rootfs)).toEqual({ uid: 70, gid: 71 });
   });
 
   it.each<[string, (passwd: string) => void]>([
     ['a file of the node', (passwd) => symlinkSync('/etc/passwd', passwd)],
     ['a named pipe without a writer', (passwd) => execFileSync('mkfifo', [passwd])],
     ['a link to itself', (passwd) => symlinkSync('passwd', passwd)],
+    [
+      'behind links with hundreds of names',
+      (passwd) => {
+        writeFileSync(`${passwd}-real`, 'root:x:0:0');
+        symlinkSync(`${'./'.repeat(600)}passwd-real`, passwd);
+      },
+    ],
     ['larger than any list of users', (passwd) => writeFileSync(passwd, `${'\n'.repeat(2 ** 21)}root:x:0:0`)],
-  ])('resolves no user name if /etc/passwd is %s', async (_what, make) => {
+  ])('resolves no user name if /etc/passwd is %s', (_what, make) => {
     const rootfs = imageRoot();
     make(join(rootfs, 'etc/passwd'));
-    expect(await userOf({}, { User: 'root' }, rootfs)).toBeUndefined();
+    expect(userOf({}, { User: 'root' }, rootfs)).toBeUndefined();
   });
 
-  it('returns undefined for an unknown user name', async () => {
-    expect(await userOf({}, { User: 'ghost' }, '/nonexistent')).toBeUndefined();
+  it('returns undefined for an unknown user name', () => {
+    expect(userOf({}, { User: 'ghost' }, '/nonexistent')).toBeUndefined();
   });
 });

@@ -6,6 +6,7 @@ import {
   readdirSync,
   readFileSync,
   readlinkSync,
+  realpathSync,
   statSync,
   symlinkSync,
   writeFileSync,
@@ -15,14 +16,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { deleteExited } from '../../../nodeagent/runtime/oci/exited-container.ts';
-import { syscallNumbers, workerScript } from '../../../nodeagent/syscalls/worker-script.ts';
+import { syscallNumbers, syscallTable, workerScript } from '../../../nodeagent/syscalls/worker-script.ts';
 import { callWorker, tryWorker, tryWorkerCommand } from '../../../nodeagent/syscalls/workers.ts';
 import {
   mountTmpfs,
   removeScratchDirectory,
   removeTaskDirectory,
 } from '../../../nodeagent/volumes/task-directory.ts';
-import { needs, program, root } from '../../kit/prerequisites.ts';
+import { needs, ownNetwork, program, root } from '../../kit/prerequisites.ts';
 
 let directory: string;
 const at = (path: string): string => join(directory, path);
@@ -30,6 +31,12 @@ const make = (...paths: string[]): void => {
   for (const path of paths) mkdirSync(at(path), { recursive: true });
 };
 const encode = (...words: string[]): string => words.map((word) => Buffer.from(word).toString('hex')).join();
+
+it("the system call numbers of arm64 are those in the kernel's generic header", { tags: ['ci'] }, () => {
+  const header = readFileSync('/usr/include/asm-generic/unistd.h', 'utf8');
+  const numberOf = (name: string) => new RegExp(`^#define __NR_${name} (\\d+)$`, 'm').exec(header)?.[1];
+  expect(syscallNumbers('arm64')).toEqual(Object.keys(syscallTable).map(numberOf));
+});
 
 describe('a system call worker', needs(root, program('perl')), () => {
   beforeEach(() => {
@@ -67,7 +74,7 @@ describe('a system call worker', needs(root, program('perl')), () => {
   it('never acts on the beginning of a path', async () => {
     make('whole', 'cut');
     const input = `${encode('removeEmpty', at('whole'))}\n${encode('removeEmpty', at('cut'))}`;
-    spawnSync('perl', ['-e', workerScript, ...syscallNumbers[process.arch]!.map(String)], { input });
+    spawnSync('perl', ['-e', workerScript, ...syscallNumbers(process.arch)], { input });
     await expect(callWorker('unmountAndRemove', at('cut\0/more'))).rejects.toThrow('null character');
     expect(readdirSync(directory)).toEqual(['cut']);
   });
@@ -101,6 +108,22 @@ describe('a system call worker', needs(root, program('perl')), () => {
     expect(`${seen}`).toMatch(/^7\s+0\s+65536\s+65536\n.*LOOPBACK,UP/);
     const { stdout } = await tryWorkerCommand('readlink', ['/proc/self/ns/net']);
     expect(stdout.trim()).toBe(readlinkSync('/proc/self/ns/net'));
+  });
+
+  it('returns the first line that a daemon reports, and why a program cannot be executed', async () => {
+    const start = (...command: string[]) => callWorker('startDaemon', directory, 1, 'A=b', ...command);
+    const daemon = '(echo "$A $(pwd -P)" >&3; echo more >&3) & exit 4';
+    expect(await start('/bin/sh', '-c', daemon)).toEqual(['4', `b ${realpathSync(directory)}\n`]);
+    expect(await start('/bin/sh', '-c', 'exit 0')).toEqual(['0', '']);
+    expect(await start(at('missing'))).toEqual(['127', expect.stringContaining('No such file')]);
+  });
+
+  it('deletes both ends of a veth pair, and accepts that it is gone', needs(ownNetwork), async () => {
+    execFileSync('ip', ['link', 'add', 'veth-worker', 'type', 'veth', 'peer', 'name', 'veth-peer']);
+    await callWorker('deleteLink', 'veth-worker');
+    expect(readFileSync('/proc/self/net/dev', 'utf8')).not.toMatch(/veth-(worker|peer)/);
+    await callWorker('deleteLink', 'veth-worker');
+    await expect(callWorker('deleteLink', 'lo')).rejects.toThrow('lo: Operation not supported');
   });
 
   it.each(['idle', 'busy'])(

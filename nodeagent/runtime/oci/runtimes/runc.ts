@@ -4,9 +4,9 @@ import { readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { BoundedOutcome } from '../../../bounded-command.ts';
 import { readIfExists } from '../../../cgroup/cgroup-files.ts';
-import { runCommand } from '../../../command.ts';
+import { type CommandOptions, type CommandOutcome, runCommand } from '../../../command.ts';
 import { tryStartCommand } from '../../../start-command.ts';
-import { tryWorker } from '../../../syscalls/workers.ts';
+import { tryWorker, tryWorkerCommand } from '../../../syscalls/workers.ts';
 import { isRunning, type ProcessId, signalProcess } from '../../process-id.ts';
 import type { ContainerSpec, ContainerStartFailure } from '../../runtime.ts';
 import { configJson } from '../config-json.ts';
@@ -47,6 +47,14 @@ const readsJoinedIds = [1, 1, 11];
 
 export class Runc extends RuntimeProgram {
   #version: Promise<string> | undefined;
+
+  /** With crun, every container needs `start` and `delete`, so a worker runs them (design 0008). */
+  override call(args: readonly string[], options?: CommandOptions): Promise<CommandOutcome> {
+    const isFrequent = args[0] === 'start' || args[0] === 'delete';
+    return isFrequent && !options
+      ? tryWorkerCommand(this.name, [...this.flags, ...args])
+      : super.call(args, options);
+  }
 
   async config(
     _container: OciContainer,
