@@ -1,5 +1,5 @@
 /** Measures the eviction signals: the node's available memory, disk space, inodes and PIDs. */
-import { stat } from 'node:fs/promises';
+import { statSync } from 'node:fs';
 import { usageOfAllTasks } from '../cgroup/build-cgroup.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { availableMemoryBytes, fileSystemUsage, maxProcesses, processCount } from '../stats/machine-usage.ts';
@@ -27,14 +27,14 @@ export interface ObservedNode {
 export async function observe(node: ObservedNode): Promise<Partial<Record<Signal, Observation>>> {
   const { cgroups, cgroupParent, rootDirectory, imageDirectory } = node;
   const group = usageOfAllTasks(cgroups, cgroupParent);
-  const [available, disk, images, processes, machineMost, sameDisk] = await Promise.all([
+  const [available, disk, images, processes, machineMost] = await Promise.all([
     availableMemoryBytes(),
     fileSystemUsage(rootDirectory),
     fileSystemUsage(imageDirectory),
     processCount(),
     maxProcesses(),
-    isSameFileSystem(rootDirectory, imageDirectory),
   ]);
+  const sameDisk = statSync(rootDirectory).dev === statSync(imageDirectory).dev;
   const left = Math.max(0, node.memoryBytes - group.workingSetBytes);
   const imageSpace = { available: images.availableBytes, capacity: images.capacityBytes };
   return {
@@ -49,9 +49,4 @@ export async function observe(node: ObservedNode): Promise<Partial<Record<Signal
       capacity: node.maxProcesses,
     },
   };
-}
-
-async function isSameFileSystem(one: string, other: string): Promise<boolean> {
-  const [a, b] = await Promise.all([stat(one), stat(other)]);
-  return a.dev === b.dev;
 }

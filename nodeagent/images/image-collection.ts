@@ -83,6 +83,7 @@ export async function supersededImages(
   const repositories = new Map<string, (string | undefined)[]>();
   for (const [name, { digest }] of await readNames(directory))
     addToGroup(repositories, digest, storedRepositoryOf(name));
+  if (![...repositories.values()].flat().some(Boolean)) return [];
   const seen = new Map<string | undefined, number>();
   const superseded: string[] = [];
   for (const { digest, atMs } of (await byLastUse(directory)).reverse()) {

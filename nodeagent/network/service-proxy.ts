@@ -19,6 +19,7 @@ import { allowForwarding } from './forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily } from './ip-family.ts';
 import { HealthCheckServers } from './l2-announcer/health-check-servers.ts';
 import { machineAddressesOf, readLinks } from './l2-announcer/links.ts';
+import { LoadedRules } from './ruleset-changes.ts';
 import type { ServiceData } from './service-data.ts';
 import { ensureServiceRoute, ownNetworkIn } from './service-route.ts';
 import { affinitySetIds, listArguments, serviceTable, type TableFacts } from './service-table.ts';
@@ -70,6 +71,7 @@ interface FamilyTable extends FamilySyntax {
    * proxy must read the IDs from the kernel.
    */
   known: string[] | undefined;
+  loaded: LoadedRules;
   /** Describes how the machine's own network overlaps the Service CIDR, if it does. */
   overlap?: string | undefined;
 }
@@ -96,6 +98,7 @@ export class ServiceProxy {
       nodeAddress,
       keptTargets: { UDP: new Map(), TCP: new Map() },
       known: undefined,
+      loaded: new LoadedRules(),
     }));
     this.#demand = new Demand({ client, clock, logger });
     const demand = (jobs: readonly string[]) => this.#demand.report(jobs);
@@ -231,8 +234,8 @@ export class ServiceProxy {
   ): Promise<void> {
     const known = table.known ?? affinitySetIds((await tryStartCommand('nft', listArguments(table))).stdout);
     const text = serviceTable(rules, facts, known);
-    const { exitCode } = await tryStartCommand('nft', ['-f', '-'], { input: text });
-    if (exitCode !== 0) await runStartCommand('nft', ['-f', '-'], { input: serviceTable(rules, facts) });
+    const { exitCode } = await table.loaded.tryLoad(text);
+    if (exitCode !== 0) await table.loaded.load(serviceTable(rules, facts));
     table.known = affinitySetIds(text);
   }
 

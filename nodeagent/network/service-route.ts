@@ -4,10 +4,10 @@
  * "network is unreachable".
  */
 
-import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { ifMissing } from '../../lib/errors.ts';
 import { addressText, isInRange, parseRange } from '../../lib/ip-address.ts';
+import { readPolledFile } from '../../lib/polled-file.ts';
 import { runStartCommand, tryStartCommand } from '../start-command.ts';
 import { familySyntax, syntaxByFamily } from './ip-family.ts';
 
@@ -80,8 +80,8 @@ async function isOnNetwork(range: string): Promise<boolean> {
 async function routesWithin(range: string): Promise<Route[]> {
   const routes =
     familySyntax(range).family === 4
-      ? parseRoutes(await readFile('/proc/net/route', 'utf8'))
-      : parseIpv6Routes(await readFile('/proc/net/ipv6_route', 'utf8').catch(ifMissing('')));
+      ? parseRoutes(await readPolledFile('/proc/net/route'))
+      : parseIpv6Routes(await readPolledFile('/proc/net/ipv6_route').catch(ifMissing('')));
   return routes.filter(
     ({ device, destination, bits }) =>
       device !== '*' && bits >= bitsOf(range) && isInRange(parseRange(range), destination),

@@ -17,8 +17,9 @@ import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { familyOf, rangeOfAddress } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop, type LoopOptions } from '../../lib/loop.ts';
-import { runStartCommand, tryStartCommand } from '../start-command.ts';
+import { tryStartCommand } from '../start-command.ts';
 import { tryWorkerCommand } from '../syscalls/workers.ts';
+import { LoadedRules } from './ruleset-changes.ts';
 import { type TaskLink, taskLinks } from './task-networks.ts';
 
 const name = 'gantry-sources';
@@ -109,11 +110,7 @@ export class SourceGuard {
    * that another update is adding.
    */
   readonly #updates = new InFlightLimit(1);
-  /**
-   * The `nft` input that last installed the whole anti-spoofing table. If the desired table differs from
-   * this, for example because a task is gone, the periodic resync installs the table again.
-   */
-  #text = '';
+  readonly #table = new LoadedRules();
   #problem: string | undefined;
 
   constructor(options: SourceGuardOptions) {
@@ -174,13 +171,11 @@ export class SourceGuard {
 
   #resync(): Promise<void> {
     return this.#updates.run(async () => {
-      const { exitCode } = await tryStartCommand('nft', ['list', 'chain', 'bridge', name, 'prerouting']);
       // Drop the anti-spoofing rules of interfaces that no longer exist. The kernel's interface list must be
       // read synchronously. Otherwise a task could start during the read, be missing from the list, and lose
       // its rules.
       const present = readFileSync('/proc/self/net/dev', 'utf8');
       for (const link of this.#links.keys()) if (!present.includes(`${link}:`)) this.#links.delete(link);
-      if (exitCode === 0 && this.#text === sourceTable([...this.#links.values()])) return;
       await this.#putWhole().catch((error) => {
         if (this.#problem === undefined) throw error;
       });
@@ -188,9 +183,7 @@ export class SourceGuard {
   }
 
   async #putWhole(): Promise<void> {
-    const text = sourceTable([...this.#links.values()]);
-    await runStartCommand('nft', ['-f', '-'], { input: text });
-    this.#text = text;
+    await this.#table.load(sourceTable([...this.#links.values()]));
     this.#problem = undefined;
   }
 }

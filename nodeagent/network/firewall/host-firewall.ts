@@ -4,15 +4,16 @@
  * that is written directly in nftables, and reports it instead. The rules stay in place when the agent exits.
  */
 
-import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { NewCondition } from '../../../api/meta/conditions.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Family } from '../../../lib/ip-address.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { readIfExists } from '../../cgroup/cgroup-files.ts';
 import type { PartOptions } from '../../part-options.ts';
 import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { syntaxByFamily } from '../ip-family.ts';
+import { rulesetGeneration } from '../ruleset-changes.ts';
 import { taskBridge } from '../service-table.ts';
 import { type OpenPorts, ruleChanges, ruleRemoval } from './iptables-rules.ts';
 import {
@@ -42,11 +43,19 @@ export class HostFirewall {
   #tables: readonly string[] = [];
   /** Whether the plain `iptables` command is iptables-legacy. */
   #isLegacy: boolean | undefined;
+  /** The generation of the nftables ruleset before the last sync, if that sync succeeded. */
+  #generation: number | undefined;
 
   constructor(options: HostFirewallOptions) {
     const { clock, logger } = options;
     this.#options = options;
-    this.#loop = new Loop({ name: 'host-firewall', step: () => this.sync(), intervalMs, clock, logger });
+    this.#loop = new Loop({
+      name: 'host-firewall',
+      step: () => this.#syncChanges(),
+      intervalMs,
+      clock,
+      logger,
+    });
   }
 
   start(): void {
@@ -70,6 +79,18 @@ export class HostFirewall {
       : { type, status: 'False', reason: 'TrafficBlocked', message: this.#problems.join('; ') };
   }
 
+  /** Skips the sync, which runs several programs, while its inputs are unchanged. iptables-legacy has no generation. */
+  async #syncChanges(): Promise<void> {
+    const { families, ports } = this.#options;
+    const generation = await rulesetGeneration();
+    const isLegacy = this.#isLegacy || families.some(hasLegacyFilter);
+    const isSame = generation !== undefined && generation === this.#generation;
+    if (isSame && !isLegacy && isDeepStrictEqual(this.#ports, ports())) return;
+    this.#generation = undefined;
+    await this.sync();
+    if (this.#problems.length === 0) this.#generation = generation;
+  }
+
   /** Installs the rules that are missing, and updates `condition`. */
   async sync(): Promise<void> {
     const { families, ports, onFlush } = this.#options;
@@ -82,7 +103,7 @@ export class HostFirewall {
     this.#isLegacy ??= await isLegacyDefault();
     const problems: string[] = [];
     for (const family of families)
-      for (const command of await commandsInUse(family, chains, this.#isLegacy))
+      for (const command of commandsInUse(family, chains, this.#isLegacy))
         await edit(command, (listing) => ruleChanges(listing, wanted)).catch((error: unknown) =>
           problems.push(
             `the agent cannot add its rules with ${command}, so that firewall may block DNS, node ports and the traffic of tasks: ${messageOf(error)}`,
@@ -105,7 +126,7 @@ export function removeFirewallRules(): Promise<void> {
 export async function editIptables(changesFor: (listing: string) => string | undefined): Promise<void> {
   const [chains, isLegacy] = [await listChains(), await isLegacyDefault()];
   for (const { family } of Object.values(syntaxByFamily))
-    for (const command of await commandsInUse(family, chains, isLegacy)) await edit(command, changesFor);
+    for (const command of commandsInUse(family, chains, isLegacy)) await edit(command, changesFor);
 }
 
 async function listChains(): Promise<NftChain[]> {
@@ -122,17 +143,18 @@ async function isLegacyDefault(): Promise<boolean> {
  * separate rules, and the kernel applies both. The variant that is not the default counts only if it has a
  * `filter` table, because listing the legacy table creates it.
  */
-async function commandsInUse(
-  family: Family,
-  chains: readonly NftChain[],
-  isLegacy: boolean,
-): Promise<string[]> {
+function commandsInUse(family: Family, chains: readonly NftChain[], isLegacy: boolean): string[] {
   const { iptables, nft } = syntaxByFamily[family];
-  const legacyTables = await readFile(`/proc/self/net/${nft}_tables_names`, 'utf8').catch(() => '');
   const hasOther = isLegacy
     ? chains.some((chain) => chain.family === nft && isIptablesChain(chain))
-    : legacyTables.split('\n').includes('filter');
+    : hasLegacyFilter(family);
   return hasOther ? [iptables, `${iptables}-${isLegacy ? 'nft' : 'legacy'}`] : [iptables];
+}
+
+function hasLegacyFilter(family: Family): boolean {
+  return readIfExists(`/proc/self/net/${syntaxByFamily[family].nft}_tables_names`)
+    .split('\n')
+    .includes('filter');
 }
 
 async function edit(command: string, changesFor: (listing: string) => string | undefined): Promise<void> {

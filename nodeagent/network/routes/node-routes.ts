@@ -4,17 +4,18 @@
  * their interface goes down, so a periodic sync restores missing routes.
  */
 
-import { readFile } from 'node:fs/promises';
 import type { NodeRange } from '../../../api/kinds/nodes/node-ranges.ts';
 import { waitAtMost } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { addressText, type Family, parseRange } from '../../../lib/ip-address.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { readPolledFile } from '../../../lib/polled-file.ts';
 import type { PartOptions } from '../../part-options.ts';
 import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { allowForwarding } from '../forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
 import { localMacOf } from '../local-mac.ts';
+import { LoadedRules } from '../ruleset-changes.ts';
 import {
   decideNodeRoutes,
   type KernelRoute,
@@ -38,7 +39,7 @@ export interface NodeRoutesOptions extends PartOptions {
 
 /** How often the kernel's routes are rechecked. Changes to node CIDRs are applied immediately. */
 const intervalMs = 5_000;
-/** How often the nftables rules are reinstalled, in case another program flushed them. */
+/** How often the nftables rules are reinstalled if another program may have flushed them. */
 const rulesIntervalMs = 60_000;
 const settlingMs = 5_000;
 
@@ -63,6 +64,7 @@ export class NodeRoutes {
    * installed.
    */
   #rules: { text: string; atMs: number } | undefined;
+  readonly #table = new LoadedRules();
   #hasTunnel = false;
   /** The inputs of the last sync, if it found nothing to change. */
   #inSync: string | undefined;
@@ -160,9 +162,9 @@ export class NodeRoutes {
     if (family === 6) await allowForwarding(family);
     const known = ranges.others.filter(({ address }) => familySyntax(address).family === family);
     // Starting `ip` every few seconds would be a large part of an idle agent's CPU time.
-    const table = await readFile(`/proc/net/${family === 4 ? 'route' : 'ipv6_route'}`, 'utf8');
+    const table = await readPolledFile(`/proc/net/${family === 4 ? 'route' : 'ipv6_route'}`);
     const inputs = JSON.stringify([own, known, table]);
-    if (inputs === this.#inSync && this.#hasFreshRules()) return;
+    if (inputs === this.#inSync && this.#rules?.text) return this.#putRules(this.#rules.text);
     this.#inSync = undefined;
     const routes = await readJson<KernelRoute>('ip', option, 'route', 'show');
     const ways = decideNodeRoutes(known, routes, mode);
@@ -198,7 +200,7 @@ export class NodeRoutes {
   async #putRules(text: string): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#rules?.text === text && this.#hasFreshRules()) return;
-    await runStartCommand('nft', ['-f', '-'], { input: text });
+    await this.#table.load(text);
     this.#rules = { text, atMs: nowMs };
   }
 
