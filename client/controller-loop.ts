@@ -88,22 +88,25 @@ export class ControllerLoop {
 
   /** Runs until the queue is shut down. `signal` aborts the reconciles in progress. */
   async run(signal: AbortSignal): Promise<void> {
-    const { concurrency } = this.#definition.options;
     const cancelAll = (): void => {
       for (const each of this.#running) each.cancel(signal.reason);
     };
     signal.addEventListener('abort', cancelAll, { once: true });
-    await Promise.all(Array.from({ length: concurrency }, () => this.#runWorker(signal)));
+    await this.#runWorkers(this.#definition.options.concurrency, signal);
     for (const { timer } of this.#waiting.values()) timer.cancel();
     this.#waiting.clear();
   }
 
-  async #runWorker(signal: AbortSignal): Promise<void> {
+  /** Runs one worker, which starts the others at its first key. Most controllers of a small cluster never get one. */
+  async #runWorkers(count: number, signal: AbortSignal): Promise<void> {
+    let others: Promise<void>[] | undefined;
     for (let key = await this.#queue.take(); key !== undefined; key = await this.#queue.take()) {
+      others ??= Array.from({ length: count - 1 }, () => this.#runWorkers(1, signal));
       this.#queue.begin(key);
       if (!signal.aborted && !this.#waitsForCaches(key)) await this.#reconcileOne(key, signal);
       this.#queue.done(key);
     }
+    await Promise.all(others ?? []);
   }
 
   /** If the caches lack a write that concerns the key, arranges to requeue the key and returns true. */

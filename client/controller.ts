@@ -118,6 +118,8 @@ export interface ControllerDefinition {
   sources: readonly Source[];
   /** The kinds whose caches the reconcile function may read, starting with the primary resource. */
   resources: readonly Resource<KubeObject>[];
+  /** Whether the controller has no work while no object of its primary resource exists. */
+  needsObject?: boolean;
   /** Returns an object that other reconciles write too. The key's reconcile waits until their writes are cached. */
   sharedObject?: (key: string, caches: Caches) => KubeObject | undefined;
   reconcile: (key: string, context: ReconcileContext) => Reconciliation;
@@ -211,10 +213,11 @@ export class ControllerBuilder<T extends KubeObject> {
    * latest cached object, and is not called for deleted objects.
    */
   reconcile(reconcile: (object: T, context: ReconcileContext) => Reconciliation): ControllerDefinition {
-    return this.reconcileKey((key, context) => {
+    const definition = this.reconcileKey((key, context) => {
       const object = context.cache(this.#resource).get(key);
       return object ? reconcile(object, context) : Promise.resolve(undefined);
     });
+    return { ...definition, needsObject: true };
   }
 
   /**

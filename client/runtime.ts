@@ -51,6 +51,11 @@ export interface RuntimeOptions {
   turns?: FairTurns | undefined;
   /** Decides which objects to skip because they made a process hang or crash. By default, none. */
   guard?: WorkGuard | undefined;
+  /**
+   * Whether a controller that reconciles objects gets its event handlers and indexes only when the first object of its
+   * kind exists. Until then, changes to the other kinds that it watches cost nothing.
+   */
+  startsOnDemand?: boolean;
   clock?: Clock;
   random?: Random;
   /** The logger to use. By default, warnings and errors are written to stderr. */
@@ -124,7 +129,9 @@ export class ControllerRuntime {
     for (const resource of definition.resources) this.informer(resource);
     const caches = this.#cachesOf(definition);
     const enqueue = (key: string): void => queue.gather(key, definition.options.gatherMs);
-    for (const attach of definition.sources) attach(this, caches, enqueue);
+    this.#whenNeeded(definition, () => {
+      for (const attach of definition.sources) attach(this, caches, enqueue);
+    });
     const context = {
       ...caches,
       client: this.client,
@@ -142,6 +149,23 @@ export class ControllerRuntime {
     });
     this.#controllers.push({ definition, queue, loop });
     return this;
+  }
+
+  /** A handler that is attached late gets all cached objects as additions, as it does when a process starts. */
+  #whenNeeded({ needsObject, resources: [primary] }: ControllerDefinition, attach: () => void): void {
+    const informer = this.#options.startsOnDemand && needsObject && primary && this.informer(primary);
+    if (!informer || informer.cache.size > 0) {
+      attach();
+      return;
+    }
+    let isNeeded = false;
+    const leave = informer.onChange(() => {
+      if (isNeeded) return;
+      isNeeded = true;
+      leave();
+      // Inside this delivery, the guard would blame the new object for the work on all the others.
+      queueMicrotask(() => this.#abort.signal.aborted || attach());
+    });
   }
 
   get hasSynced(): boolean {

@@ -2,7 +2,6 @@
  * Registers controllers without blocking the event loop. Each controller examines every cached object once. With
  * 150,000 tasks, all of them together take longer than the leader has to renew its Lease.
  */
-import { Task } from '../api/kinds/resources.ts';
 import type { ControllerDefinition } from '../client/controller.ts';
 import type { ControllerRuntime } from '../client/runtime.ts';
 import { type Clock, sleep } from '../lib/clock.ts';
@@ -17,9 +16,11 @@ export async function addControllers(
   definitions: readonly ControllerDefinition[],
   { clock, signal }: { clock: Clock; signal: AbortSignal },
 ): Promise<void> {
-  // An informer delivers its first list to all handlers at once, so list the tasks before adding any handler.
-  if (definitions.some(({ resources }) => resources.some(({ kind }) => kind === Task.kind)))
-    await Promise.race([runtime.informer(Task).start().whenSynced(), aborted(signal)]);
+  // An informer delivers its first list to all handlers at once, and that list can start several controllers. So list
+  // all kinds before adding any handler.
+  const kinds = new Set(definitions.flatMap(({ resources }) => resources));
+  const listed = Promise.all([...kinds].map((kind) => runtime.informer(kind).start().whenSynced()));
+  await Promise.race([listed, aborted(signal)]);
   let startMs = clock.monotonicMs();
   for (const definition of definitions) {
     if (signal.aborted) return;

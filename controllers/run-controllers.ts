@@ -303,6 +303,7 @@ export async function runControllers(options: RunOptions): Promise<void> {
     component,
     turns: options.turns,
     guard: options.guard,
+    startsOnDemand: true,
     ...(shared ? { shared } : {}),
   });
   const kinds = new CollectedKinds();

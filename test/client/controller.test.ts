@@ -34,7 +34,11 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     await cluster.stop();
   });
 
-  async function run(definition: ControllerDefinition, through = client): Promise<ControllerRuntime> {
+  async function run(
+    definition: ControllerDefinition,
+    through = client,
+    startsOnDemand = false,
+  ): Promise<ControllerRuntime> {
     const runtime = new ControllerRuntime({
       logger: silentLogger,
       client: through,
@@ -42,6 +46,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
       clock,
       random: seededRandom(3),
       informers: { transform: deepFreeze },
+      startsOnDemand,
     });
     runtimes.push(runtime.add(definition));
     const started = runtime.start();
@@ -56,6 +61,45 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
 
   const create = (name: string, data: Record<string, string> = {}) =>
     client.create(ConfigMap, { metadata: { namespace, name }, data });
+
+  test('a controller that starts on demand sees no other object before its first one, and then all', async () => {
+    const secret = (name: string) => client.create(Secret, { metadata: { namespace, name } });
+    const [mapped, reconciled] = [[], []] as [string[], string[]];
+    const definition = controller(ConfigMap)
+      .index(Secret, 'name', ({ metadata }) => [metadata.name])
+      .watches(Secret, ({ metadata }) => {
+        mapped.push(metadata.name);
+        return [];
+      })
+      .reconcile(async ({ metadata }, { cache }) => {
+        reconciled.push(
+          ...cache(Secret)
+            .by('name', metadata.name)
+            .map((one) => one.metadata.name),
+        );
+      });
+    await secret('first');
+    const runtime = await run(definition, client, true);
+    await secret('second');
+    await until(clock, () => runtime.informer(Secret).cache.size === 2);
+    expect(mapped).toEqual([]);
+    await create('second');
+    await until(clock, () => reconciled.length > 0);
+    await secret('third');
+    await until(clock, () => mapped.length === 3);
+    expect([mapped, reconciled]).toEqual([['first', 'second', 'third'], ['second']]);
+  });
+
+  test('a controller of keys does not wait for an object, because it may have to clean up after one', async () => {
+    const keys: string[] = [];
+    await client.create(Secret, { metadata: { namespace, name: 'orphan' } });
+    const definition = controller(ConfigMap)
+      .watches(Secret, () => ['default/gone'])
+      .reconcileKey(async (key) => void keys.push(key));
+    await run(definition, client, true);
+    await until(clock, () => keys.length > 0);
+    expect(keys).toEqual(['default/gone']);
+  });
 
   test('a watch can use an index that is declared after it, also if the informer already runs', async () => {
     await create('a', { group: 'x' });

@@ -46,7 +46,8 @@ function collectorOf(resource: Resource<KubeObject>, kinds: CollectedKinds): Con
     .options({ name: `garbage-collector-${resource.plural}`, concurrency: collectorConcurrency })
     .reconcile((object, { client }) => collect(object, { resource, kinds, client }));
   const source: Source = (informers, _caches, enqueue) => kinds.add(informers.informer(resource), enqueue);
-  return { ...definition, sources: [source] };
+  // The collectors of other kinds look up owners in this one, even while it has no objects.
+  return { ...definition, sources: [source], needsObject: false };
 }
 
 interface Collection {
