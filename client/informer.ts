@@ -210,6 +210,13 @@ export class Informer<T extends KubeObject> {
   }
 }
 
+/** A `transform` for a large cache. An update that lacks `managedFields` leaves the stored ones as they are. */
+export function withoutManagedFields<T extends KubeObject>(object: T): T {
+  if (!object.metadata.managedFields) return object;
+  const { managedFields: _fields, ...metadata } = object.metadata;
+  return { ...object, metadata };
+}
+
 function sameVersion(left: KubeObject, right: KubeObject): boolean {
   return (
     left.metadata.uid === right.metadata.uid &&

@@ -9,7 +9,10 @@ import { type ChangeHandler, Informer, type InformerOptions } from './informer.t
 import type { IndexFunction, ObjectReader } from './object-cache.ts';
 import type { ReflectorState } from './reflector.ts';
 
-type SharedOptions = Omit<InformerOptions<KubeObject>, 'resource' | 'scope' | 'transform'>;
+interface SharedOptions extends Omit<InformerOptions<KubeObject>, 'resource' | 'scope' | 'transform'> {
+  /** The informer's `transform` for each kind that has one. */
+  transforms?: ReadonlyMap<object, (object: KubeObject) => KubeObject>;
+}
 
 export class SharedInformers {
   readonly #options: SharedOptions;
@@ -25,11 +28,16 @@ export class SharedInformers {
    */
   borrow<T extends KubeObject>(resource: Resource<T>): Informer<T> {
     const key = keyOf(resource);
-    const origin = this.#informers.get(key) ?? new Informer<KubeObject>({ ...this.#options, resource });
+    const origin = this.#informers.get(key) ?? this.#create(resource);
     this.#informers.set(key, origin);
     // The cast is safe. The informer is stored under a key that is derived from the resource, so its object
     // type is always the resource's type `T`.
     return new BorrowedInformer<T>(origin as unknown as Informer<T>, { ...this.#options, resource });
+  }
+
+  #create(resource: Resource<KubeObject>): Informer<KubeObject> {
+    const transform = this.#options.transforms?.get(resource);
+    return new Informer({ ...this.#options, resource, ...(transform && { transform }) });
   }
 
   async stop(): Promise<void> {

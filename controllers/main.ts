@@ -7,10 +7,12 @@ import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { systemNamespace } from '../api/kinds/names.ts';
+import { Task } from '../api/kinds/resources.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { waitForServerStart } from '../client/access/server-start.ts';
 import { connect } from '../client/http-client.ts';
+import { withoutManagedFields } from '../client/informer.ts';
 import { LeaderElection } from '../client/leader-election.ts';
 import { Quarantine } from '../client/quarantine/quarantine.ts';
 import { SharedInformers } from '../client/shared-informers.ts';
@@ -72,7 +74,12 @@ async function main(): Promise<void> {
   const { caFile } = config;
   const client = connect(config, { openTransport: multiplexed, groupsWrites: true });
   const guard = new Quarantine({ client, component, tracer: startHeartbeat(process.env), logger });
-  const shared = new SharedInformers({ client, logger, guard });
+  const shared = new SharedInformers({
+    client,
+    logger,
+    guard,
+    transforms: new Map([[Task, withoutManagedFields]]),
+  });
   // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
   const leaseClient = connect(config, { maxConnections: 1, openTransport: multiplexed });
   const election = new LeaderElection({

@@ -15,7 +15,7 @@ import { hasReason } from '../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { Client } from '../client/client.ts';
 import { EventRecorder } from '../client/event-recorder.ts';
-import { Informer } from '../client/informer.ts';
+import { Informer, withoutManagedFields } from '../client/informer.ts';
 import type { WorkGuard } from '../client/quarantine/work-guard.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { aborted } from '../lib/linked-abort.ts';
@@ -185,7 +185,7 @@ export class Scheduler {
     };
     this.#core = options.record ? recorded(core, options.record) : new SchedulerCore(core);
     const shared = { client, clock, random, logger: this.#logger };
-    this.#tasks = new Informer({ ...shared, resource: Task, guard });
+    this.#tasks = new Informer({ ...shared, resource: Task, guard, transform: withoutManagedFields });
     this.#tasks.onChange(({ type, object }) => this.#onTask(object, type === 'deleted'));
     const others = [PriorityClass, ...observedKinds.map(({ resource }) => resource)].map((resource) => {
       const informer = new Informer<KubeObject>({ ...shared, resource, guard });

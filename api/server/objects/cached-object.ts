@@ -20,6 +20,7 @@ import {
   jsonBuffer,
   replaceRevision,
   storedForm,
+  storedJson,
   withRevision,
 } from './object-bytes.ts';
 import { viewRevisionOf, withViewRevision } from './view-revision.ts';
@@ -65,7 +66,7 @@ export function encodeWrite(
   { current, viewRevision }: { current?: CachedObject; viewRevision?: Revision | undefined } = {},
 ): Buffer {
   const stored = storedForm(kind, object, current && (() => current.parse()));
-  const json = JSON.stringify(stored);
+  const json = storedJson(stored);
   const value = Buffer.from(viewRevision === undefined ? json : withViewRevision(json, viewRevision));
   // Each version of a custom kind has its own defaults, so the stored form does not show its selectable fields.
   const kinds = kind.storageVersion === undefined ? (current?.kinds ?? ('schema' in kind ? [kind] : [])) : [];
@@ -79,6 +80,8 @@ export class CachedObject {
   readonly revision: Revision;
   /** A view, such as a Pod, is serialized on first use, because most clients get it in another form. */
   #content: Buffer | (() => AnyObject);
+  /** Whether this view outlives its request. */
+  #isKept = false;
   /** The result of `bytesAs`. It is the same buffer as `bytes` if the form changes nothing. */
   #formed: Buffer | undefined;
   #form: Reader<AnyObject> | undefined;
@@ -107,7 +110,8 @@ export class CachedObject {
 
   /** The serialized JSON, including the resourceVersion. */
   get bytes(): Buffer {
-    if (typeof this.#content === 'function') this.#content = encodeAtRevision(this.#content(), this.revision);
+    if (typeof this.#content === 'function')
+      this.#content = encodeAtRevision(this.#content(), this.revision, this.#isKept);
     return this.#content;
   }
 
@@ -115,7 +119,8 @@ export class CachedObject {
   bytesAs(form: Reader<AnyObject>): Buffer {
     if (this.#formed && this.#form === form) return this.#formed;
     const content = this.#content;
-    if (typeof content === 'function') this.#formed = encodeAtRevision(form(content()), this.revision);
+    if (typeof content === 'function')
+      this.#formed = encodeAtRevision(form(content()), this.revision, this.#isKept);
     else {
       const object = this.read();
       const formed = form(object);
@@ -169,6 +174,7 @@ export class CachedObject {
     const { view } = kind;
     if (!view || recentlyShown.get(this)?.view === view) return this.inVersion(kind);
     const shown = this.#shownBy(view);
+    shown.#isKept = true;
     // The view's size is not known yet. Its defaults add about a kibibyte.
     recentlyShown.set(this, { view, shown }, this.bytes.length + 1024);
     return shown;

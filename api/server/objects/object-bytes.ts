@@ -4,6 +4,7 @@
  * server inserts the revision directly into the stored bytes, without parsing or serializing the JSON.
  * view-revision.ts describes one field that can come first.
  */
+import { getOrCreate } from '../../../lib/maps.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -42,14 +43,40 @@ export function encodeObject(kind: EncodedKind, object: AnyObject): Buffer {
   return Buffer.from(JSON.stringify(storedForm(kind, object)));
 }
 
-/** Serializes an object for clients. */
-export function encodeAtRevision(object: AnyObject, revision: Revision): Buffer {
-  return jsonBuffer(inFieldOrder(object, String(revision)));
+/** Serializes an object for clients. The buffer may be part of Node's buffer pool unless `isKept` is set. */
+export function encodeAtRevision(object: AnyObject, revision: Revision, isKept = true): Buffer {
+  const json = storedJson(inFieldOrder(object, String(revision)));
+  return isKept ? unpooled(json) : Buffer.from(json);
+}
+
+const placeholder = '"managedFields":0';
+/** The JSON of the `managedFields` that were serialized last. Several forms and versions of an object share them. */
+const fieldsJson = new WeakMap<object, string>();
+
+/**
+ * Like `JSON.stringify`, for a result of `storedForm`. `managedFields` are half of the work for a Pod, so they are
+ * serialized once. They must not be modified afterwards.
+ */
+export function storedJson(object: AnyObject): string {
+  const { metadata } = object;
+  const { managedFields } = metadata;
+  if (!managedFields) return JSON.stringify(object);
+  (metadata as { managedFields: unknown }).managedFields = 0;
+  const json = JSON.stringify(object);
+  metadata.managedFields = managedFields;
+  const at = json.indexOf(placeholder) + placeholder.length - 1;
+  // A custom resource can have such a field of its own.
+  if (json.includes(placeholder, at)) return JSON.stringify(object);
+  const fields = getOrCreate(fieldsJson, managedFields, () => JSON.stringify(managedFields));
+  return json.slice(0, at) + fields + json.slice(at + 1);
 }
 
 /** Serializes an object into a buffer that may be kept for long, and so is not part of Node's buffer pool. */
 export function jsonBuffer(object: object): Buffer {
-  const json = JSON.stringify(object);
+  return unpooled(JSON.stringify(object));
+}
+
+function unpooled(json: string): Buffer {
   const bytes = Buffer.allocUnsafeSlow(Buffer.byteLength(json));
   bytes.write(json);
   return bytes;

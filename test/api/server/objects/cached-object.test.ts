@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { podKind } from '../../../../api/kinds/pods/pod.ts';
 import { CachedObject, encodeWrite } from '../../../../api/server/objects/cached-object.ts';
+import { storedJson } from '../../../../api/server/objects/object-bytes.ts';
 
 const pod = (app: string) => ({
   kind: 'Pod',
@@ -22,6 +23,23 @@ test('an object that was just written is not parsed, and reads as it does on ano
   expect(here.read()).toEqual(elsewhere.read());
   expect(String(here.inVersion(kind).bytes)).toBe(String(elsewhere.inVersion(kind).bytes));
   expect(here.inVersion(kind).atRevision(10).parse().metadata.resourceVersion).toBe('10');
+});
+
+test.each([
+  ['no other such field', {}, {}],
+  ['such a field in its spec', {}, { managedFields: 0 }],
+  ['such a field earlier in its metadata', { extra: { managedFields: 0 } }, {}],
+  ['such a text in an annotation', { annotations: { 'a"managedFields': '"managedFields":0' } }, {}],
+])('an object with managedFields and %s is serialized exactly', (_what, metadata, spec) => {
+  const managedFields = [{ manager: 'é$&', fieldsV1: { 'f:spec': {} } }];
+  const object = {
+    apiVersion: 'v1',
+    kind: 'Thing',
+    metadata: { name: 'a', ...metadata, managedFields },
+    spec,
+  };
+  const json = JSON.stringify(object);
+  expect([storedJson(object), storedJson(object), JSON.stringify(object)]).toEqual([json, json, json]);
 });
 
 test('a write that lost a race does not show in the object that won', () => {
