@@ -38,6 +38,11 @@ export function isServing({ metadata, status }: TaskState): boolean {
   );
 }
 
+/** Like `isServing`, but requires the Ready condition. Only such a task gets traffic, or keeps its DNS name. */
+export function isReadyEndpoint(task: TaskState): boolean {
+  return isServing(task) && conditionOf(task.status.conditions, 'Ready')?.status === 'True';
+}
+
 interface WaitingState {
   pending?: { message: string };
   message?: string;

@@ -20,9 +20,8 @@ import {
   ownPortsOf,
 } from '../../kinds/services/task-names.ts';
 import { taskAddresses } from '../../kinds/tasks/task-address.ts';
-import { isServing, isTerminal } from '../../kinds/tasks/task-phase.ts';
+import { isReadyEndpoint, isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { isConditionTrue } from '../../meta/conditions.ts';
 import { type AnyObject, controllerOf, splitKey } from '../../meta/object-meta.ts';
 import type { RequestAttributes } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
@@ -167,7 +166,7 @@ function namedTaskOf(object: AnyObject): NamedTask {
     hostname: String(task.spec.index ?? 0),
     addresses: taskAddresses(task),
     ports: JSON.stringify(ownPortsOf(task)),
-    isReady: isServing(task) && isConditionTrue(task.status.conditions, 'Ready'),
+    isReady: isReadyEndpoint(task),
     isLeaving: isMarkedLeaving(task),
   };
 }

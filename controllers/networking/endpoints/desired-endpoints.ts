@@ -15,7 +15,7 @@ import type { EndpointAddress } from '../../../api/kinds/services/endpoints.ts';
 import { ownPortsOf } from '../../../api/kinds/services/task-names.ts';
 import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { memberHostName, taskAddress } from '../../../api/kinds/tasks/task-address.ts';
-import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
+import { isReadyEndpoint, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { matchesLabels, requirementsOf } from '../../../api/meta/label-selector.ts';
 import { type Family, familyNames, familyOf } from '../../../lib/ip-address.ts';
@@ -124,7 +124,7 @@ function grouped(tasks: readonly Task[], family: Family, describe: Describe): En
 
 function groupedByPorts(tasks: readonly Task[], family: Family, describe: Describe): EndpointGroup[] {
   const groups = new Map<string, EndpointGroup>();
-  const relieved = tasksWithReadyReplacement(tasks, isReady);
+  const relieved = tasksWithReadyReplacement(tasks, isReadyEndpoint);
   for (const task of [...tasks].sort((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1))) {
     const address = taskAddress(task, family);
     if (address === undefined) continue;
@@ -138,11 +138,6 @@ function groupedByPorts(tasks: readonly Task[], family: Family, describe: Descri
     groups.set(key, group);
   }
   return [...groups.values()];
-}
-
-function isReady({ metadata, status }: Task): boolean {
-  const isRunning = metadata.deletionTimestamp === undefined && status.phase === 'Running';
-  return isRunning && isConditionTrue(status.conditions, 'Ready');
 }
 
 /**
