@@ -47,7 +47,8 @@ consul {
   server_auto_join = false
   client_auto_join = false
 }
-server { enabled = true, bootstrap_expect = 1 }
+# Nomad ends an event stream whose reader is further behind than this buffer, which has 100 events by default.
+server { enabled = true, bootstrap_expect = 1, event_buffer_size = 100000 }
 client {
   enabled = true
   network_interface = "lo"
