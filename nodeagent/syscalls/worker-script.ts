@@ -275,6 +275,8 @@ my %operations = (
     my $pid = fork // die "fork: $!\n";
     if (!$pid) {
       put("$cgroup/cgroup.procs", $$);
+      # The OOM killer must prefer the containers. Without CAP_SYS_RESOURCE, their scores cannot be lowered either.
+      eval { put('/proc/self/oom_score_adj', -998) };
       if ($network_path) { my $network = opened('<', $network_path); call('setns', $setns, fileno $network, $CLONE_NEWNET) }
       call('setsid', $setsid);
       $0 = 'pause';

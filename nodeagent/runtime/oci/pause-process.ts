@@ -6,7 +6,7 @@
  * Invariant: the process is in the task's cgroup before it starts, so it ends with the task even if the agent dies
  * before it has recorded the PID.
  */
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, rmdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { callWorker, hasWorkers } from '../../syscalls/workers.ts';
 import { identify, type ProcessId } from '../process-id.ts';
@@ -20,7 +20,7 @@ const rootOf = ({ runDirectory }: Holder): string => resolve(runDirectory, 'paus
 
 /**
  * Starts the pause process for the task of the container `spec`. Returns undefined if the task needs a holder
- * container, because it has a runtime class, or no user namespace or cgroup. Throws if the worker fails.
+ * container, because it has a runtime class, or no user namespace or cgroup, or because the worker has failed.
  */
 export async function startPauseProcess(
   holder: Holder,
@@ -37,8 +37,10 @@ export async function startPauseProcess(
     networkNamespace?.path ?? '',
     networkNamespace?.users ?? '',
     idMapOf(userRange),
-  );
-  return identify(Number(pid));
+  ).catch(() => []);
+  if (pid !== undefined) return identify(Number(pid));
+  rmdirSync(rootOf(holder));
+  return undefined;
 }
 
 export function isPauseProcess(holder: Holder): boolean {

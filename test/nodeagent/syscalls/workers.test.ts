@@ -16,6 +16,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { deleteExited } from '../../../nodeagent/runtime/oci/exited-container.ts';
+import { isPauseProcess, startPauseProcess } from '../../../nodeagent/runtime/oci/pause-process.ts';
+import type { ContainerSpec } from '../../../nodeagent/runtime/runtime.ts';
 import { syscallNumbers, syscallTable, workerScript } from '../../../nodeagent/syscalls/worker-script.ts';
 import { callWorker, tryWorker, tryWorkerCommand } from '../../../nodeagent/syscalls/workers.ts';
 import {
@@ -124,6 +126,13 @@ describe('a system call worker', needs(root, program('perl')), () => {
     expect(readFileSync('/proc/self/net/dev', 'utf8')).not.toMatch(/veth-(worker|peer)/);
     await callWorker('deleteLink', 'veth-worker');
     await expect(callWorker('deleteLink', 'lo')).rejects.toThrow('lo: Operation not supported');
+  });
+
+  it('leaves a task to a holder container if it cannot start the pause process', async () => {
+    const holder = { cid: 'a-holder', runDirectory: at('run') };
+    const sharedProcesses = { userRange: { base: 65_536 }, cgroupDirectory: at('missing') };
+    expect(await startPauseProcess(holder, { sharedProcesses } as ContainerSpec)).toBeUndefined();
+    expect(isPauseProcess(holder)).toBe(false);
   });
 
   it.each(['idle', 'busy'])(
