@@ -9,6 +9,7 @@ import { isRootless } from '../rootless.ts';
 import { runStartCommand, tryStartCommand } from '../start-command.ts';
 import type { CniResult } from './cni.ts';
 import { familySyntax, ofFamily } from './ip-family.ts';
+import { LoadedRules } from './ruleset-changes.ts';
 import { routedMark, taskBridge } from './service-table.ts';
 
 /** Earlier versions installed the table only for network policies. It keeps their name, so that it replaces theirs. */
@@ -19,6 +20,7 @@ export const findingNeighbours = 'icmpv6 type { nd-neighbor-solicit, nd-neighbor
 export class LocalRouting {
   /** The text of the table that was last installed. */
   #installed = '';
+  readonly #rules = new LoadedRules();
 
   /** Installs the table, unless it is current or the bridge does not exist yet. Throws if `nft` fails. */
   async sync(taskRanges: readonly string[]): Promise<void> {
@@ -26,15 +28,13 @@ export class LocalRouting {
     const mac = await macOf(taskBridge);
     const text = mac && bridgeTable(mac, taskRanges);
     if (!text || text === this.#installed) return;
-    await runStartCommand('nft', ['-f', '-'], { input: text });
+    await this.#rules.load(text);
     this.#installed = text;
   }
 
-  /** Makes the next sync install the table again if another program has removed it. */
-  async check(): Promise<void> {
-    if (this.#installed === '') return;
-    const { exitCode } = await tryStartCommand('nft', ['list', 'chain', ...table, 'prerouting']);
-    if (exitCode !== 0) this.#installed = '';
+  /** Makes the next sync install the table again if another program may have changed it. */
+  doubt(): void {
+    this.#installed = '';
   }
 }
 

@@ -149,8 +149,8 @@ export class NodeNetwork {
         udp: this.#routes.some(({ hasTunnel }) => hasTunnel) ? [tunnelPort] : [],
       }),
       onFlush: () => {
-        for (const part of [this.#proxy, this.policies, this.sources]) part?.wake();
-        for (const routes of this.#routes) routes.restoreRules();
+        for (const part of [this.#proxy, this.sources]) part?.wake();
+        for (const part of [this.policies, ...this.#routes]) part?.restoreRules();
       },
       logger,
       clock,

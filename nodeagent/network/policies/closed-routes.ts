@@ -9,8 +9,9 @@ import type { EndpointSlice } from '../../../api/kinds/resources.ts';
 import { groupBy } from '../../../lib/group-by.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { runStartCommand, tryStartCommand } from '../../start-command.ts';
+import { tryStartCommand } from '../../start-command.ts';
 import { type FamilySyntax, syntaxByFamily } from '../ip-family.ts';
+import { LoadedRules } from '../ruleset-changes.ts';
 import type { LocalTask } from './decide-table.ts';
 
 const table = ['inet', 'gantry-previews'];
@@ -23,6 +24,7 @@ export class ClosedRoutes {
   /** The text of the last attempt to install the table, which is empty for no table. */
   #attempted: string | undefined;
   #hasFailed = false;
+  readonly #rules = new LoadedRules();
 
   constructor(slicesClosedTo: SlicesClosedTo, logger: Logger) {
     this.#slicesClosedTo = slicesClosedTo;
@@ -33,7 +35,7 @@ export class ClosedRoutes {
     const text = closedRoutesTable(tasks, this.#slicesClosedTo);
     if (text === this.#attempted) return;
     this.#attempted = text;
-    const writing = text === '' ? removeClosedRoutes() : runStartCommand('nft', ['-f', '-'], { input: text });
+    const writing = text === '' ? removeClosedRoutes() : this.#rules.load(text);
     try {
       await writing;
       this.#hasFailed = false;
@@ -47,12 +49,9 @@ export class ClosedRoutes {
     }
   }
 
-  /** Makes the next sync install the table again if it is missing, or if the last attempt failed. */
-  async check(): Promise<void> {
-    if (!this.#attempted) return;
-    const isMissing =
-      this.#hasFailed || (await tryStartCommand('nft', ['list', 'chain', ...table, 'input'])).exitCode !== 0;
-    if (isMissing) this.#attempted = undefined;
+  /** Makes the next sync install the table again if another program may have changed it, or the last attempt failed. */
+  doubt(): void {
+    if (this.#attempted) this.#attempted = undefined;
   }
 
   /** Returns whether the rules would drop a connection that the agent proxies for a task of the namespace. */

@@ -12,7 +12,8 @@ import type { Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Clock, systemClock, waitAtMost } from '../../../lib/clock.ts';
 import { Loop } from '../../../lib/loop.ts';
-import { runStartCommand, tryStartCommand } from '../../start-command.ts';
+import { getOrCreate } from '../../../lib/maps.ts';
+import { tryStartCommand } from '../../start-command.ts';
 import {
   type Addresses,
   allAddresses,
@@ -21,6 +22,7 @@ import {
   syntaxByFamily,
 } from '../ip-family.ts';
 import { LocalRouting } from '../local-routing.ts';
+import { LoadedRules } from '../ruleset-changes.ts';
 import { ClosedRoutes } from './closed-routes.ts';
 import { decideTable, type LocalTask, type PolicyTable } from './decide-table.ts';
 import { PolicyData, type PolicyDataOptions } from './policy-data.ts';
@@ -41,7 +43,7 @@ export interface NodePoliciesOptions extends Omit<PolicyDataOptions, 'clock'> {
 }
 
 /**
- * The resync interval, which restores the rules if another program flushed them. Policy changes are applied
+ * How often the agent restores rules that another program may have changed. Policy changes are applied
  * immediately.
  */
 const intervalMs = 60_000;
@@ -56,6 +58,7 @@ export class NodePolicies {
   readonly #clock: Clock;
   readonly #data: PolicyData;
   readonly #loop: Loop;
+  readonly #restoring: Loop;
   /**
    * The IP addresses that starting tasks are about to receive. The agent gives a task its addresses only
    * after the network policy rules for those addresses are installed.
@@ -65,10 +68,13 @@ export class NodePolicies {
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
   /**
-   * The network policy rule table that was last installed for each IP family. If a family has no entry, its
-   * table is rebuilt in full.
+   * The network policy rule table that was last installed for each IP family. If it is undefined, the table is
+   * rebuilt in full.
    */
-  readonly #tables = new Map<FamilySyntax, PolicyTable>();
+  readonly #tables = new Map<FamilySyntax, PolicyTable | undefined>();
+  readonly #wholeTables = new Map<FamilySyntax, LoadedRules>();
+  /** Whether the next sync must not assume that the kernel still has the rules that were installed. */
+  #isInDoubt = false;
   /** Whether the agent has removed its nftables tables for network policies, because no policies exist. */
   #isCleared = false;
   #hasWarned = false;
@@ -88,6 +94,11 @@ export class NodePolicies {
       clock,
       logger,
     });
+    const restore = (): Promise<void> => {
+      this.#isInDoubt = true;
+      return this.#apply();
+    };
+    this.#restoring = new Loop({ name: 'network-policy-rules', step: restore, intervalMs, clock, logger });
   }
 
   /**
@@ -97,10 +108,11 @@ export class NodePolicies {
   start(): void {
     this.#data.onChange(() => this.#loop.wake());
     this.#loop.start();
+    this.#restoring.start();
   }
 
   async stop(): Promise<void> {
-    await this.#loop.stop();
+    await Promise.all([this.#loop.stop(), this.#restoring.stop()]);
     await this.#started;
     await Promise.all([this.#data.stop(), this.#running.catch(() => {})]);
   }
@@ -108,6 +120,11 @@ export class NodePolicies {
   /** Triggers a sync, for example after a task's labels have changed. */
   wake(): void {
     this.#loop.wake();
+  }
+
+  /** Installs the nftables rules again, after another program has removed them. */
+  restoreRules(): void {
+    this.#restoring.wake();
   }
 
   /**
@@ -178,9 +195,6 @@ export class NodePolicies {
     // Load the network policies even if no task is starting. The agent also needs the policies when it
     // proxies a connection, to check that the connection is allowed (see isAllowed).
     if (!this.#data.isKnown) void this.#data.whenKnown();
-    for (const words of [...this.#tables.keys()]) if (!(await hasTable(words))) this.#tables.delete(words);
-    await this.#routing.check();
-    await this.#closed.check();
     await this.#apply();
     await this.#data.copy();
   }
@@ -203,6 +217,11 @@ export class NodePolicies {
 
   async #pass(): Promise<void> {
     if (!this.#data.isKnown) return;
+    if (this.#isInDoubt) {
+      this.#isInDoubt = false;
+      for (const words of this.#tables.keys()) this.#tables.set(words, undefined);
+      for (const part of [this.#routing, this.#closed]) part.doubt();
+    }
     await this.#closed.sync(this.#local());
     if (this.#data.isEmpty) {
       if (!this.#isCleared) await removePolicyTables();
@@ -242,20 +261,15 @@ export class NodePolicies {
     const before = this.#tables.get(syntax);
     // Drop the cached copy of the nftables table before updating the kernel, and cache the new table only on
     // success. After a failed update, the contents of the kernel's table are unknown.
-    this.#tables.delete(syntax);
+    this.#tables.set(syntax, undefined);
     const changes = before && tableChanges(before, table);
     const isPut =
       changes === '' ||
       (changes !== undefined &&
         (await tryStartCommand('nft', ['-f', '-'], { input: changes })).exitCode === 0);
-    if (!isPut) await runStartCommand('nft', ['-f', '-'], { input: wholeTable(table) });
+    if (!isPut) await getOrCreate(this.#wholeTables, syntax, () => new LoadedRules()).load(wholeTable(table));
     this.#tables.set(syntax, table);
   }
-}
-
-async function hasTable({ nft }: FamilySyntax): Promise<boolean> {
-  const { exitCode } = await tryStartCommand('nft', ['list', 'chain', nft, policyTableName, 'forward']);
-  return exitCode === 0;
 }
 
 /** Removes the network policy tables. Idempotent. */

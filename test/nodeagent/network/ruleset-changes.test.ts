@@ -1,12 +1,19 @@
 // @module-tag ci
 /** An idle agent runs no `nft` or `iptables`, but still notices when another program changes the rules. */
 import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { NetworkPolicy } from '../../../api/kinds/resources.ts';
+import { testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { HostFirewall } from '../../../nodeagent/network/firewall/host-firewall.ts';
+import { NodePolicies, removePolicyTables } from '../../../nodeagent/network/policies/node-policies.ts';
 import { LoadedRules, rulesetGeneration } from '../../../nodeagent/network/ruleset-changes.ts';
 import { eventually } from '../../kit/eventually.ts';
+import { record, task } from '../../kit/nodeagent-objects.ts';
 import { needs, ownNetwork, program, root } from '../../kit/prerequisites.ts';
 
 const nft = (command: string): string => `${execFileSync('nft', [command])}`;
@@ -29,6 +36,40 @@ describe('the rules of the agent', needs(root, ownNetwork, program('nft'), progr
     expect(nft('list table ip two')).toContain('chain kept');
     await expect(one.load('nonsense')).rejects.toThrow('syntax error');
     expect(await loads()).toBe(1);
+  });
+
+  it('for network policies return within a minute after their table was emptied', async () => {
+    const cluster = await testCluster();
+    const directory = mkdtempSync(join(tmpdir(), 'gantry-policies-'));
+    const clock = new VirtualClock();
+    const own = { ...record(task({ spec: { hostNetwork: false } })), address: '10.64.0.5' };
+    await cluster.client.create(NetworkPolicy, {
+      metadata: { namespace: own.task.metadata.namespace, name: 'deny' },
+      spec: { podSelector: {}, policyTypes: ['Ingress'] },
+    });
+    const policies = new NodePolicies({
+      client: cluster.client,
+      services: { isKnown: true, slicesOfPeers: () => [], slicesClosedTo: () => [], onChange: () => {} },
+      directory,
+      logger: silentLogger,
+      clock,
+      nodeAddresses: ['10.0.0.1'],
+      tasks: () => [own],
+      taskRanges: () => [],
+    });
+    onTestFinished(async () => {
+      await policies.stop();
+      await Promise.all([cluster.stop(), removePolicyTables()]);
+      rmSync(directory, { recursive: true });
+    });
+    policies.start();
+    const listing = () => nft('list table ip gantry-policies');
+    const rules = await eventually('the rules are installed', listing);
+    await policies.protect(own, own);
+    nft('flush table ip gantry-policies');
+    expect(listing()).not.toBe(rules);
+    await clock.advance(60_000);
+    await eventually('the rules return', () => listing() === rules);
   });
 
   it("are compared with the machine's firewall only after a change", async () => {

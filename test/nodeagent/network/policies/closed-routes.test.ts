@@ -55,7 +55,7 @@ describe('the rules for isolated previews', needs(root, program('nft')), () => {
     const warn = vi.fn();
     const routes = routesClosing(production, [70_000], { ...silentLogger, warn });
     await routes.sync(tasks);
-    await routes.check();
+    routes.doubt();
     await routes.sync(tasks);
     expect(warn).toHaveBeenCalledTimes(1);
   });
