@@ -10,6 +10,7 @@ import type { Client } from '../../client/client.ts';
 import type { Dial } from '../../client/transport/node-request.ts';
 import { policyFlags, withEngines } from '../../lib/engines.ts';
 import { startInGroup } from '../../lib/process-group.ts';
+import { crunProblem } from '../../nodeagent/runtime/oci/crun-problem.ts';
 import { isNotFound, lowerNewSessions, withLowPriority } from './build-priority.ts';
 
 export interface BuildTools {
@@ -37,7 +38,9 @@ export function engineVariables(
   env: BuildTools['env'],
   { isRoot }: { isRoot: boolean },
 ): Record<string, string> {
-  if (engines === undefined) return {};
+  // The system's buildah prefers crun where it is installed, although crun refuses some machines.
+  if (engines === undefined)
+    return crunProblem() ? { BUILDAH_RUNTIME: env['BUILDAH_RUNTIME'] ?? 'runc' } : {};
   return {
     PATH: withEngines(engines, env['PATH']),
     BUILDAH_RUNTIME: env['BUILDAH_RUNTIME'] ?? join(engines, 'bin/runc'),

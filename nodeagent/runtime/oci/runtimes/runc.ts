@@ -11,6 +11,7 @@ import { isRunning, type ProcessId, signalProcess } from '../../process-id.ts';
 import type { ContainerSpec, ContainerStartFailure } from '../../runtime.ts';
 import { configJson } from '../config-json.ts';
 import { containerProcesses } from '../container-processes.ts';
+import { crunProblem } from '../crun-problem.ts';
 import type { Mount } from '../device-edits.ts';
 import { type ExecCommandLine, type ExecParams, runtimeExec } from '../exec-command-line.ts';
 import { rootlessMounts } from '../rootless-mounts.ts';
@@ -27,8 +28,8 @@ export const runc: RuntimeType = {
   serves: () => true,
   hasOwnKernel: false,
   async nodeProblem({ name, path }, { isConfigured }) {
-    if (name === 'crun' && readIfExists('/sys/fs/cgroup/unified/cgroup.controllers').trim() !== '')
-      return 'crun does not support cgroup v1 and v2 controllers together';
+    const problem = name === 'crun' ? crunProblem() : undefined;
+    if (problem) return problem;
     if (!isConfigured) return undefined;
     const { exitCode, stdout: version } = await tryStartCommand(path, ['--version']);
     if (exitCode !== 0) return `${path} --version failed`;
