@@ -118,8 +118,11 @@ export interface ControllerDefinition {
   sources: readonly Source[];
   /** The kinds whose caches the reconcile function may read, starting with the primary resource. */
   resources: readonly Resource<KubeObject>[];
-  /** Whether the controller has no work while no object of its primary resource exists. */
-  needsObject?: boolean;
+  /**
+   * The sources that can wait for the first object of the primary resource, because they cause no work before it and
+   * replay their informers' caches when they are attached.
+   */
+  deferrableSources?: readonly Source[];
   /** Returns an object that other reconciles write too. The key's reconcile waits until their writes are cached. */
   sharedObject?: (key: string, caches: Caches) => KubeObject | undefined;
   reconcile: (key: string, context: ReconcileContext) => Reconciliation;
@@ -217,7 +220,7 @@ export class ControllerBuilder<T extends KubeObject> {
       const object = context.cache(this.#resource).get(key);
       return object ? reconcile(object, context) : Promise.resolve(undefined);
     });
-    return { ...definition, needsObject: true };
+    return { ...definition, deferrableSources: definition.sources };
   }
 
   /**

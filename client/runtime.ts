@@ -152,8 +152,9 @@ export class ControllerRuntime {
   }
 
   /** A handler that is attached late gets all cached objects as additions, as it does when a process starts. */
-  #whenNeeded({ needsObject, resources: [primary] }: ControllerDefinition, attach: () => void): void {
-    const informer = this.#options.startsOnDemand && needsObject && primary && this.informer(primary);
+  #whenNeeded({ sources, deferrableSources, resources }: ControllerDefinition, attach: () => void): void {
+    const canWait = this.#options.startsOnDemand && sources.every((one) => deferrableSources?.includes(one));
+    const informer = canWait && resources[0] && this.informer(resources[0]);
     if (!informer || informer.cache.size > 0) {
       attach();
       return;

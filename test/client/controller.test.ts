@@ -90,6 +90,16 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect([mapped, reconciled]).toEqual([['first', 'second', 'third'], ['second']]);
   });
 
+  test('a controller with a source of its own does not wait, because that source may not replay', async () => {
+    let isAttached = false;
+    const definition = controller(ConfigMap).reconcile(async () => {});
+    const source = (): void => {
+      isAttached = true;
+    };
+    await run({ ...definition, sources: [...definition.sources, source] }, client, true);
+    expect(isAttached).toBe(true);
+  });
+
   test('a controller of keys does not wait for an object, because it may have to clean up after one', async () => {
     const keys: string[] = [];
     await client.create(Secret, { metadata: { namespace, name: 'orphan' } });

@@ -46,8 +46,7 @@ function collectorOf(resource: Resource<KubeObject>, kinds: CollectedKinds): Con
     .options({ name: `garbage-collector-${resource.plural}`, concurrency: collectorConcurrency })
     .reconcile((object, { client }) => collect(object, { resource, kinds, client }));
   const source: Source = (informers, _caches, enqueue) => kinds.add(informers.informer(resource), enqueue);
-  // The collectors of other kinds look up owners in this one, even while it has no objects.
-  return { ...definition, sources: [source], needsObject: false };
+  return { ...definition, sources: [source] };
 }
 
 interface Collection {
