@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { hasEnded, isRestorable } from '../../../api/kinds/backups/backup-names.ts';
 import type { Task, VolumeBackup } from '../../../api/kinds/resources.ts';
+import { nodeUnreachableReason } from '../../../api/kinds/storage/data-source.ts';
 import { claimAccessLabel, nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import { referencedNames } from '../../../api/kinds/tasks/volume-references.ts';
 import { conditionOf, type Explanation } from '../../../api/meta/conditions.ts';
@@ -88,11 +89,21 @@ function hasReadVolume(backup: VolumeBackup, { writer, volume }: ClaimFacts): bo
   return phase === 'Succeeded' || (hasView && containerStatuses?.[0]?.state?.running !== undefined);
 }
 
+/** A deleted backup remains until its data task has ended, which only the task's node can confirm. */
+function blockedDeletion(writer: Task, { backups, nowMs }: ClaimFacts): BackupStep | undefined {
+  const backup = backups.find((one) => one.status.phase === 'Running' && worksOn(writer, one));
+  if (!backup || writer.status.phase !== 'Unknown') return undefined;
+  const message = `the deletion waits until node ${writer.spec.nodeName}, which is unreachable, returns or is removed`;
+  const status = inPhase(backup.status, { phase: 'Running', reason: nodeUnreachableReason, message }, nowMs);
+  return isDeepStrictEqual(status, backup.status) ? undefined : change(backup, status);
+}
+
 /** Returns the step that follows from the state of the repository's data task, or undefined while that task runs. */
 function writerStep(writer: Task, facts: ClaimFacts): BackupStep | undefined {
   const { backups, volume, nowMs } = facts;
   const backup = backups.find((one) => isWanted(one) && worksOn(writer, one));
-  if (writer.metadata.deletionTimestamp !== undefined) return backup && fail(backup, taskDeleted, facts);
+  if (writer.metadata.deletionTimestamp !== undefined)
+    return backup ? fail(backup, taskDeleted, facts) : blockedDeletion(writer, facts);
   if (purposeOf(writer) === purposes.deletion) return deletionResult(writer, facts);
   if (!backup) return { remove: writer };
   const outcome = outcomeOf(writer, nowMs, volume?.spec.csi ? attachTimeoutMs : undefined);
