@@ -1,5 +1,5 @@
 /**
- * Holds a task's shared PID namespace with a plain process, which costs a tenth of a holder container (design 0008).
+ * Holds a task's shared PID namespace with a plain process, which needs neither conmon nor runc (design 0008).
  * The process is in the task's user and network namespaces and in a child of its cgroup. It has no capabilities and no
  * open files, its root is an empty directory, and the task's containers cannot inspect it.
  *
