@@ -1,4 +1,5 @@
 # The recovery that a restore and a proof share. The caller sets `work`, the new data directory, and defines `fail`.
+# shellcheck disable=SC2154
 local_server='--host=/scratch --username=postgres'
 
 unpack() {

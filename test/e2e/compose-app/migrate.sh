@@ -1,1 +1,2 @@
+#!/bin/sh
 echo "schema 1 by $(id -u)" >> /data/schema
