@@ -5,6 +5,7 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { succeeds } from '../../lib/succeeds.ts';
+import { mountsIn } from '../mount-table.ts';
 import { readIfExists } from './cgroup-files.ts';
 
 /**
@@ -51,11 +52,7 @@ export function majorAndMinor(dev: number): { major: number; minor: number } {
   };
 }
 
-/**
- * Returns the source of the mount with this device number. In a mountinfo line, the source follows the dash
- * and the file system type.
- */
+/** Returns the source of the mount with this device number. */
 export function mountSource(mountinfo: string, device: string): string | undefined {
-  const line = mountinfo.split('\n').find((each) => each.split(' ')[2] === device);
-  return line?.split(' - ')[1]?.split(' ')[1];
+  return mountsIn(mountinfo).find((each) => each.device === device)?.source;
 }

@@ -12,7 +12,7 @@ import { type Clock, waitAtMost } from '../../../lib/clock.ts';
 import { tryOrUndefined } from '../../../lib/errors.ts';
 import { readIfExists } from '../../cgroup/cgroup-files.ts';
 import { deviceNumber } from '../../cgroup/disk-device.ts';
-import { unescaped } from '../../mounts.ts';
+import { type MountEntry, mountsIn } from '../../mount-table.ts';
 import { fileSystemUsage } from '../machine-usage.ts';
 import type { MountPlan } from './plan.ts';
 
@@ -20,28 +20,6 @@ import type { MountPlan } from './plan.ts';
 const openPathOnly = 0o10000000;
 const timeoutMs = 1500;
 const localTypes = ['btrfs', 'ext4', 'overlay', 'tmpfs', 'xfs', 'zfs'];
-
-export interface MountEntry {
-  id: string;
-  device: string;
-  path: string;
-  type: string;
-  isReadOnly: boolean;
-}
-
-/** Parses /proc/PID/mountinfo. A file system that has turned read-only says so in its own options. Pure. */
-export function mountsIn(table: string): MountEntry[] {
-  return table.split('\n').flatMap((line) => {
-    const [own = '', ofFileSystem] = line.split(' - ');
-    if (ofFileSystem === undefined) return [];
-    const [id = '', , device = '', , path = '', options = ''] = own.split(' ');
-    const [type = '', , more = ''] = ofFileSystem.split(' ');
-    const isReadOnly = `${options},${more}`
-      .split(',')
-      .some((each) => each === 'ro' || each === 'emergency_ro');
-    return { id, device, path: unescaped(path), type, isReadOnly };
-  });
-}
 
 /** Returns the uses of each list of mounts, without the mounts that cannot be found. */
 export async function measureMounts(
