@@ -1,4 +1,5 @@
 /** Runs the methods at the same time, and collects what they report before the deadline. */
+import { setMaxListeners } from 'node:events';
 import { waitAtMost } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Evidence } from '../diagnosis.ts';
@@ -24,6 +25,7 @@ export async function measure(
     Math.min(limits.maxMs, investigation.remainingMs - limits.reserveMs),
   );
   const deadline = new AbortController();
+  setMaxListeners(0, deadline.signal);
   const common = { investigation, deadlineMs: clock.monotonicMs() + measureMs, signal: deadline.signal };
   const unfinished = new Set(methods);
   const results = methods.map((): Measured => ({ faults: [], evidence: [] }));
