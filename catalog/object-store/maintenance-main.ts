@@ -1,5 +1,6 @@
-/** The helper of the maintenance task. It initializes, converts and exports the index, and reports the store's health. */
+/** The helper of the maintenance task. It maintains the index and the copies of the data, and reports the store's health. */
 import { existsSync, writeFileSync } from 'node:fs';
+import { CopyKeeper } from './copy-keeper.ts';
 import { dataProblem } from './data-health.ts';
 import type { Etcd } from './etcd.ts';
 import { listExports, nextExportMs, readExport, writeExport } from './exports.ts';
@@ -14,6 +15,8 @@ const volume = '/data';
 /** Names an export of an earlier template, until maintain.sh has loaded it. */
 const legacyRequest = `${volume}/to-load`;
 const overdueMs = 1_800_000;
+const wanted = { servers: Number(process.env['SERVERS']), copies: Number(process.env['COPIES']) };
+const keeper = new CopyKeeper(store, `${volume}/sealed.json`, wanted);
 
 /** Why the index is not known to be initialized. */
 let obstacle: Error | undefined = new Error('the task is starting');
@@ -94,12 +97,12 @@ function readiness(): string {
   );
 }
 
-serve({ '/ready': readiness, '/export': queueExport });
+serve({ '/ready': readiness, '/export': queueExport, '/next-command': () => keeper.nextCommand() });
 
 void repeat(5000, maintainIndex);
 let lastProblem: string | undefined;
 await repeat(5000, async () => {
-  const problem = await dataProblem(store, Number(process.env['COPIES']));
+  const problem = await dataProblem(store, wanted.copies);
   // A single failure is normal while a server restarts.
   reports.data = lastProblem && problem;
   lastProblem = problem;

@@ -59,6 +59,7 @@ spec:
           command: [node, /scripts/maintenance-main.ts]
           env:
             - {name: INDEX_KEY, valueFrom: {secretKeyRef: {name: "${{ name }}-key", key: "${{ name }}-key"}}}
+            - {name: SERVERS, value: "${{ string(parameters.servers) }}"}
             - {name: COPIES, value: "${{ string(parameters.copies) }}"}
           readinessProbe: {httpGet: {path: /ready, port: 2377}, periodSeconds: 5, timeoutSeconds: 10}
           resources: {requests: {cpu: 5m, memory: 96Mi}, limits: {memory: "${{ parameters.memory }}"}}

@@ -32,7 +32,6 @@ data:
     [master.maintenance]
     sleep_minutes = 1
     scripts = """
-    volume.fix.replication -apply
     volume.deleteEmpty -quietFor=24h -apply
     s3.clean.uploads -timeAgo=24h
     fs.log.purge -daysAgo=7

@@ -21,11 +21,17 @@ export const ports = {
   tlsPeer: 2381,
   tlsClient: 2382,
   filer: 8888,
+  dataGrpc: 18080,
   master: 9333,
 } as const;
 
 /** The first file has both the task's key and its certificate, so that a renewal replaces them at once. */
 export const tlsFiles = { identity: '/etc/seaweedfs/tls.pem', ca: '/etc/seaweedfs/ca.crt' } as const;
+
+function readTlsFiles(): Record<'key' | 'cert' | 'ca', Buffer> {
+  const identity = readFileSync(tlsFiles.identity);
+  return { key: identity, cert: identity, ca: readFileSync(tlsFiles.ca) };
+}
 
 export class Store {
   readonly name: string;
@@ -55,11 +61,15 @@ export class Store {
   }
 
   etcdOf(member: string): Etcd {
-    const client = new GrpcClient(this.tlsUrl(member, ports.tlsClient), () => {
-      const identity = readFileSync(tlsFiles.identity);
-      return { key: identity, cert: identity, ca: readFileSync(tlsFiles.ca) };
-    });
-    return new Etcd(client);
+    return new Etcd(new GrpcClient(this.tlsUrl(member, ports.tlsClient), readTlsFiles));
+  }
+
+  /** `address` is the one under which the masters know the server. */
+  dataServerAt(address: string): GrpcClient {
+    const place = address.replace(/\d+$/, String(ports.dataGrpc));
+    return this.protection === 'full'
+      ? new GrpcClient(`https://${place}`, () => ({ ...readTlsFiles(), servername: this.peersHost }))
+      : new GrpcClient(`http://${place}`);
   }
 
   stateOf(member: string): Promise<MemberState> {

@@ -137,6 +137,10 @@ describe('the operating contract of object-store', needs(root, seaweedfs, engine
         const files = lists.join('\n').match(/^ledger_\d+\.dat$/gm)!;
         expect(files).toHaveLength(2 * new Set(files).size);
       }, 180_000);
+      await rig.untilWritesSucceed();
+      // A gateway reads its own server's copy, and fails if that lacks the object.
+      for (const at of [0, 1, 2])
+        await rig.client.run(`${prelude}urls | s3 --fail-early --connect-to ::db-${at}.db-peers: --config -`);
     });
   });
 });
