@@ -77,7 +77,10 @@ export function replicaDifferences(tasks: readonly Task[], logs: Logs, inquiry: 
   const { failure, histories, graph } = inquiry;
   const hasFault = ({ metadata }: Task): boolean =>
     failure.faults.some(
-      ({ at, certainty, isRisk }) => at.metadata.uid === metadata.uid && certainty === 'Known' && !isRisk,
+      ({ at, alsoAt = [], certainty, isRisk }) =>
+        certainty === 'Known' &&
+        !isRisk &&
+        [at, ...alsoAt].some((each) => each.metadata.uid === metadata.uid),
     );
   const isDown = (task: Task): boolean => isProblem(graph.health(task)) || hasFault(task);
   const running = tasks.filter(({ status }) => status.phase === 'Running');

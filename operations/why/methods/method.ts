@@ -34,6 +34,8 @@ export interface Fault {
   certainty: 'Known' | 'Suspected';
   /** The task, Service or route that does not work. A fault further along the request's path ranks higher. */
   at: KubeObject;
+  /** Further tasks in which the method has observed the same fault. */
+  alsoAt?: readonly Task[] | undefined;
   /** The object to repair, such as a workload, a policy, a claim or a node. */
   origin: ObjectId;
   /** Set if the fault says where requests fail but not why, as a timeout or a status of 500 does. */

@@ -64,12 +64,14 @@ export function endpointFault(link: Link, context: PathContext): HopFault | unde
     ? `${clientName(link)} connects to ${targetName(link)}, but`
     : `${targetName(link)} is ready, but`;
   const text = (own: Trouble): string => `${start} ${which}${endpointText(endpoint, graph)} ${own.text}`;
-  const at = (route ? task : client) ?? task!;
+  const alsoAt = troubled.flatMap((each) => each.endpoint.task ?? []);
+  const onTheWay = client && !route ? { at: client } : { at: task!, alsoAt };
   const denial =
     trouble.place === 'Connect' &&
     client &&
     policyFault(client, task ?? endpoint.address, endpoint.port, graph);
-  if (denial) return { ...denial, at, message: `${start} ${denial.message}; the connection times out` };
+  if (denial)
+    return { ...denial, ...onTheWay, message: `${start} ${denial.message}; the connection times out` };
   const { reason, isMild, isSymptom } = trouble;
   if (!task)
     return {
@@ -87,6 +89,7 @@ export function endpointFault(link: Link, context: PathContext): HopFault | unde
       reason: 'NodeUnreachable',
       message: `${text(trouble)}; the agent of node ${task.spec.nodeName} does not respond either`,
       at: task,
+      alsoAt,
       origin: nodeIdOf(task),
       isSymptom: true,
     };
@@ -114,7 +117,7 @@ export function endpointFault(link: Link, context: PathContext): HopFault | unde
       reason: trouble.place === 'Silence' ? 'PacketsDropped' : reason,
       isMild,
       message: text(trouble) + why + clause,
-      at,
+      ...onTheWay,
       origin,
       inspect,
     };
@@ -130,6 +133,7 @@ export function endpointFault(link: Link, context: PathContext): HopFault | unde
     reason: own.reason,
     message: text(own) + guess,
     at: task,
+    alsoAt,
     origin: idOf(workloadOf(task, graph)),
     isMild,
     isSymptom: isSymptom || own.place === 'Connect',
@@ -237,6 +241,9 @@ export function differingEndpoint(link: Link, context: PathContext): HopFault | 
       reason: 'EndpointsDiffer',
       message: `the endpoints of Service ${link.target?.metadata.name} answer differently: ${endpointText(odd.endpoint, graph)} ${difference}${selects}`,
       at: culprit.task,
+      alsoAt: answers
+        .filter(({ status, role }) => status === culprit.status && role === culprit.role)
+        .map(({ task }) => task),
       origin: idOf(workloadOf(culprit.task, graph)),
       isMild: odd === replica || (which === 'page' && culprit !== odd),
       isSymptom: own === standard && bad !== undefined,

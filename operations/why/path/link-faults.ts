@@ -216,6 +216,9 @@ function weighed(
   // The list of observed connections only grows, and a setting may have changed since the task started.
   const isCurrent =
     isTroubled || isAtServer || !connection || (isObserved && connection.basis !== 'observed');
+  // A server on a busy node can miss the probe's timeout. If it really hung, its client would log a timeout too.
+  const isContradicted = hop.reason === 'NotResponding' && errors.length > 0 && !errors.some(isNetworkError);
+  if (isContradicted && cause) return { ...hop, certainty: 'Suspected' };
   if (!isMild) return { ...hop, certainty: 'Known', isRisk: !isCurrent };
   const isFelt = connection ? errors.some(isNetworkError) : cause !== undefined;
   if (isFelt && !hop.isSymptom && !isAtServer && !hop.reason.startsWith('Certificate'))

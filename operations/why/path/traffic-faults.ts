@@ -134,6 +134,7 @@ function unevenEndpoint(
       message: `the endpoints of Service ${service.metadata.name} answer differently: ${period}, ${taskText(worst.task)} failed ${worst.failed.length} of ${worst.own.length} requests with ${byStatus(worst.failed)[0]![0]}, and task ${best.task.metadata.name} ${best.failed.length} of ${best.own.length}${selects}`,
       certainty: 'Known',
       at: worst.task,
+      alsoAt: endpoints.filter(({ share }) => share - best.share >= minGap).map(({ task }) => task),
       origin: idOf(odd),
       isSymptom: usual === odd,
       inspect:

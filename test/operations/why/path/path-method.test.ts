@@ -120,6 +120,15 @@ describe('a healthy job', () => {
   });
 });
 
+test("a server that misses the probe's timeout is only a suspect if its client fails with another error", async () => {
+  await shop.failRequests('web', 'Error: OOM command not allowed');
+  const { cause, suspects } = await why({ attempt: (probe) => toDatabase(probe) && timedOut('Request') });
+  expect(cause).not.toContain('does not respond');
+  expect(suspects).toContainEqual(
+    expect.objectContaining({ message: expect.stringContaining('does not respond') }),
+  );
+});
+
 describe('a job whose requests fail', () => {
   beforeEach(() => shop.failRequests('web', 'Error: query timed out'));
 

@@ -29,7 +29,7 @@ const objectOf = (
   ...rest,
 });
 const service = objectOf(Service, 'web', { spec: { selector: { app: 'web' } } });
-const tasks = ['web', 'blog'].map((name) =>
+const tasks = ['web', 'blog', 'blog2'].map((name) =>
   objectOf(Task, name, {
     spec: { nodeName: 'n1' },
     status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] },
@@ -77,6 +77,11 @@ test('an endpoint that fails the requests that another serves is named', () => {
     },
   ]);
   expect(faultsIn([...logged(404, 'web'), ...logged(404, 'blog')])).toEqual([]);
+});
+
+test('the fault lists every endpoint that fails, so that none of them counts as a working replica', () => {
+  const [fault] = faultsIn([...logged(200, 'web'), ...logged(404, 'blog'), ...logged(404, 'blog2')]);
+  expect(fault?.alsoAt?.map(({ metadata }) => metadata.name)).toEqual(['blog', 'blog2']);
 });
 
 test.each([
