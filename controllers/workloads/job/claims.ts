@@ -165,6 +165,7 @@ function ownedBy(
 ): PersistentVolumeClaim {
   const { ownerReferences: before = [], ...metadata } = claim.metadata;
   const ownerReferences = [...before.filter(({ uid }) => uid !== job.metadata.uid), ...owners];
+  if (isDeepStrictEqual(ownerReferences, before)) return claim;
   return {
     ...claim,
     metadata: ownerReferences.length > 0 ? { ...metadata, ownerReferences } : metadata,

@@ -1,7 +1,7 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { Job } from '../../../../api/kinds/resources.ts';
 import type { ReconcileContext } from '../../../../client/controller.ts';
-import { existingClaims } from '../../../../controllers/workloads/job/claims.ts';
+import { existingClaims, syncClaimOwners } from '../../../../controllers/workloads/job/claims.ts';
 
 it.each([3, 100_000])('the claims of %i replicas are found with few lookups', (replicas) => {
   const volumeClaimTemplates = Array.from({ length: 100 }, (_, index) => ({
@@ -23,4 +23,16 @@ it.each([3, 100_000])('the claims of %i replicas are found with few lookups', (r
   const cache = (() => ({ get, list: () => stored })) as unknown as ReconcileContext['cache'];
   expect(existingClaims(job, cache).map(({ claim }) => claim.metadata.name)).toEqual(['v0-db-0', 'v7-db-2']);
   expect(lookups).toBe(300);
+});
+
+it('does not write a claim that has an empty list of owners and needs none', async () => {
+  const identity = {
+    volumeClaimTemplates: [{ metadata: { name: 'v' } }],
+    claimRetention: { whenDeleted: 'Retain' },
+  };
+  const job = { metadata: { name: 'db' }, spec: { type: 'Service', replicas: 1, identity }, status: {} };
+  const cache = () => ({ get: () => ({ metadata: { name: 'v-db-0', ownerReferences: [] } }) });
+  const update = vi.fn();
+  await syncClaimOwners(job as never, { cache, client: { update } } as never);
+  expect(update).not.toHaveBeenCalled();
 });
