@@ -112,7 +112,11 @@ export function memberHealths(
     const message = `persistentvolumeclaim/${claim.metadata.name}: ${found?.message}`;
     if (found?.state === 'Degraded') supporting.push({ ...found, object: claim, message });
   }
-  return [...serving, ...supporting].sort(worstFirst);
+  // A program with a full volume advises its user to grow it, which is no help if that has already failed.
+  const isStuck = ({ reason }: MemberHealth): number => Number(reason === 'ResizeFailed');
+  return [...serving, ...supporting].sort(
+    (left, right) => worstFirst(left, right) || isStuck(right) - isStuck(left),
+  );
 }
 
 /** The claims that a workload creates from its claim templates are not members, but hold the application's data. */

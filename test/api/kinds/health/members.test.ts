@@ -150,6 +150,14 @@ test.each([names.Job, names.StatefulSet])(
   },
 );
 
+test('of two degraded claims, an application reports the one that cannot grow', () => {
+  const claims = ['AlmostFull', 'NodeResizeError'].map((type, at) =>
+    linked(names.PersistentVolumeClaim, { metadata: { name: `data-${at}` }, status: having(type) }),
+  );
+  const related = { ...among(...claims), hasRead: () => true };
+  expect(healthOf(applicationOf(...claims), related)?.reason).toBe('ResizeFailed');
+});
+
 test('hooks, Pods that finish and unreadable Secrets are not missing', () => {
   const hook = linked(names.ConfigMap, { metadata: { annotations: { 'helm.sh/hook': 'pre-install' } } });
   const pod = linked(names.Pod, { spec: { restartPolicy: 'Never' } });
