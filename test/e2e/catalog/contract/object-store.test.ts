@@ -39,7 +39,8 @@ const adapter: TemplateAdapter<void> = {
     prepare: `${prelude}s3 -I $bucket || s3 -X PUT $bucket`,
     // The pause keeps the number of objects small, because `list` downloads them all.
     write: `${prelude}sleep 1; echo $1 | put $1`,
-    list: `${prelude}all=$(urls); [ -z "$all" ] || echo "$all" | s3 --config -`,
+    // A download from a lost node times out. curl repeats that, but not one that breaks off because a copy is stale.
+    list: `${prelude}all=$(urls); [ -z "$all" ] || echo "$all" | s3 --retry 5 --config -`,
     destroy: `${prelude}urls | s3 -X DELETE --config -`,
     refusal: /SignatureDoesNotMatch/,
   },
