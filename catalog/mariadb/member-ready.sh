@@ -7,8 +7,25 @@ unready() { echo "$*"; exit 1; }
 
 [ ! -e /tmp/volume-full ] || unready "the volume of claim mariadb-$MEMBER is full; $grow"
 # Unlike SELECT, SHOW does not wait for replication.
-status=$(sql "show global status where variable_name rlike '^(wsrep_(local|last|cluster)_|threads_connected)';
-  show global variables where variable_name in ('max_connections', 'read_only')")
+read_status() {
+  sql "show global status where variable_name rlike '^(wsrep_(local|last|cluster)_|threads_connected)';
+    show global variables where variable_name in ('max_connections', 'read_only')"
+}
+# ALTER USER ... IDENTIFIED BY removes the login through the socket. This adds it again, beside the new password.
+restore_login() {
+  as_keeper() { mariadb --defaults-extra-file=/tmp/keeper.cnf --connect-timeout=3 -Ne "$1"; }
+  hash=$(as_keeper "select authentication_string from mysql.user
+    where user = 'mysql' and host = 'localhost' and plugin = 'mysql_native_password'")
+  as_keeper "grant all on *.* to mysql@localhost
+    identified via unix_socket or mysql_native_password using '${hash:-invalid}' with grant option"
+}
+if ! status=$(read_status 2>&1); then
+  case $status in
+    *'Access denied'*) restore_login ;;
+    *) unready "$status" ;;
+  esac
+  status=$(read_status)
+fi
 state=unknown waiting=0
 while read -r name value; do
   case $name in

@@ -70,4 +70,15 @@ if $is_first; then
   [ ! -f $data/grastate.dat ] || sed -i 's/^safe_to_bootstrap:.*/safe_to_bootstrap: 1/' $data/grastate.dat
   set -- "$@" --wsrep-new-cluster
 fi
-exec mariadbd "$@"
+# The probe and the state transfers log in as mysql@localhost. If the administrator changes that account, the probe
+# repairs it through this one, which each member creates for itself.
+read -r password </proc/sys/kernel/random/uuid
+(
+  umask 077
+  printf '[client]\nuser = keeper\npassword = %s\n' "$password" >/tmp/keeper.cnf
+  cat >/tmp/keeper.sql <<SQL
+set wsrep_on = off;
+grant all on *.* to keeper@localhost identified by '$password' with grant option;
+SQL
+)
+exec mariadbd "$@" --init-file=/tmp/keeper.sql

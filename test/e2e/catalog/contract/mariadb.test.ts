@@ -82,6 +82,20 @@ describe(
           expect(await rig.gantry(`exec ${member} -- mariadb app -Ne`, 'select id from unshared')).toBe('7');
       });
 
+      step("keeps serving after the administrator's password is changed", async (rig) => {
+        await rig.gantry(
+          'exec db-0 -- mariadb -e',
+          "alter user mysql@localhost identified by 'chosen-phrase'",
+        );
+        for (const member of ['db-0', 'db-1', 'db-2'])
+          await eventuallyPasses(() => rig.gantry(`exec ${member} -- mariadb -e`, 'do 1'));
+        const account = await rig.gantry(
+          'exec db-1 -- mariadb -Ne',
+          "show create user; select password('chosen-phrase')",
+        );
+        expect(account.split('\n')[0]).toContain(account.split('\n')[1]);
+      });
+
       step('reports connections that are nearly used up', async (rig) => {
         const limit = (count: number | 'default'): Promise<string> =>
           rig.gantry('exec db-0 -- mariadb -e', `set global max_connections = ${count}`);
