@@ -60,6 +60,14 @@ describe('the operating contract of valkey', needs(root, valkey), () => {
       await rig.client.run(`${cli} del ballast`);
     });
 
+    step('starts although a power cut has left zeros at the end of its log', async (rig) => {
+      const damage = 'head -c 70000 /dev/zero >>$(ls /data/appendonlydir/*.incr.aof | tail -n 1)';
+      await rig.gantry('exec db-0 -- sh -ec', `valkey-cli client pause 600000 write; ${damage}`);
+      await rig.act('delete pod/db-0');
+      await rig.untilRecovered();
+      expect(await rig.gantry('logs db-0')).toContain('dropping 65536 zero bytes');
+    });
+
     step('reports a failed rewrite of the log, and connections that are nearly used up', async (rig) => {
       const inServer = (script: string): Promise<string> => rig.gantry('exec db-0 -- sh -ec', script);
       // A directory takes the name of a file that each rewrite creates.
