@@ -7,6 +7,7 @@ spec:
   selector: {postgresql: "${{ name }}", role: master}
   ports: [{name: postgresql, port: 5432}]
 ---
+$if: ${{ parameters.members > 1 }}
 apiVersion: v1
 kind: Service
 metadata:

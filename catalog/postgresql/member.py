@@ -114,7 +114,7 @@ class Member:
             return self._set_unready(f'the image has no {volume.binaries(version)}')
         self._set_unready(f'PostgreSQL {version} is starting, or copies its data from the primary')
         volume.write(SCRATCH / 'trouble', '')
-        self._patroni = Patroni(version, self._passwords, len(cluster.members))
+        self._patroni = Patroni(version, self._passwords, cluster)
         self._hurry_until = time.monotonic() + 30
 
     def _supervise(self) -> None:
@@ -132,7 +132,7 @@ class Member:
             CREATING.unlink()
             volume.flush(volume.VOLUME)
         self._passwords = cluster.passwords()
-        self._report(patroni.configure(self._passwords, len(cluster.members)))
+        self._report(patroni.configure(self._passwords, cluster))
         try:
             local = Database()
         except database.Error:
@@ -244,7 +244,8 @@ class Member:
                 if version <= int(cluster.parameters.get('deleteOldVersion', 0)):
                     volume.discard(volume.old_directory(version))
                     log(f'deleted the data of version {version}')
-        found = [*troubles.of_member(local, NAME), *(troubles.of_primary(local, cluster) if local.is_primary else [])]
+        of_primary = troubles.of_primary(local, cluster, self._passwords) if local.is_primary else []
+        found = [*troubles.of_member(local, NAME), *of_primary]
         # Each switchover leaves the new primary without a replica for a moment.
         is_lasting = self._has_lasted('trouble', bool(found), 10)
         volume.write(SCRATCH / 'trouble', f'DEGRADED {found[0]}\n' if is_lasting else '')

@@ -1,6 +1,10 @@
 """Gives the roles the passwords of the Secrets."""
+import base64
+import functools
 import hashlib
+import hmac
 import json
+import re
 
 from database import Database
 
@@ -19,6 +23,24 @@ def _comment(passwords: dict) -> str:
 def are_applied(database: Database, passwords: dict) -> bool:
     """The fingerprint is part of the data, so a backup has an older one, and a manual ALTER ROLE is not reverted."""
     return database.value("select shobj_description('postgres'::regrole, 'pg_authid')") == _comment(passwords)
+
+
+@functools.lru_cache(maxsize=16)
+def _matches(verifier: str, role: str, password: str) -> bool:
+    scram = re.fullmatch(r'SCRAM-SHA-256\$(\d+):(.+)\$(.+):.+', verifier)
+    if not scram:
+        return verifier == 'md5' + hashlib.md5((password + role).encode()).hexdigest()
+    salted = hashlib.pbkdf2_hmac('sha256', password.encode(), base64.b64decode(scram[2]), int(scram[1]))
+    return hashlib.sha256(hmac.digest(salted, b'Client Key', 'sha256')).digest() == base64.b64decode(scram[3])
+
+
+def changed_role(database: Database, passwords: dict) -> str:
+    """Returns a role to which a user has given another password than the one in its Secret."""
+    for role, key in ROLES.items():
+        verifier = database.value(f"select coalesce(rolpassword, '') from pg_authid where rolname = '{role}'")
+        if verifier is not None and not _matches(verifier, role, passwords[key]):
+            return role
+    return ''
 
 
 def apply(database: Database, passwords: dict) -> None:

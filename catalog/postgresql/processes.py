@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import volume
+from cluster import Cluster
 from volume import DATA
 
 SCRATCH = Path('/scratch')
@@ -43,7 +44,7 @@ def copy_certificate() -> bool:
 
 
 class Patroni:
-    def __init__(self, version: int, passwords: dict, members: int) -> None:
+    def __init__(self, version: int, passwords: dict, cluster: Cluster) -> None:
         self.version = version
         self._old_sizes = {}
         self._needs_reload = False
@@ -51,18 +52,22 @@ class Patroni:
         link(CONFIGURATION / '1-settings.yaml', Path('/settings/patroni.yaml'))
         link(SCRATCH / 'bin', volume.binaries(version))
         copy_certificate()
-        self._write_configuration(passwords, members)
+        self._write_configuration(passwords, cluster)
         self.process = subprocess.Popen(['patroni', CONFIGURATION], start_new_session=True)
 
-    def _write_configuration(self, passwords: dict, members: int) -> bool:
+    def _write_configuration(self, passwords: dict, cluster: Cluster) -> bool:
+        # Patroni's local configuration would override what the user has set.
+        chosen = cluster.dynamic_configuration.get('postgresql', {}).get('parameters') or {}
+        defaults = json.loads(Path('/settings/defaults.json').read_text())
         configuration = {
             'restapi': {'authentication': {'username': 'patroni', 'password': passwords['patroni']}},
             'postgresql': {
                 'bin_dir': str(volume.binaries(self.version)),
+                'parameters': {name: value for name, value in defaults.items() if name not in chosen},
                 'authentication': {user: {'password': passwords[user]} for user in ('superuser', 'replication')},
             },
         }
-        if members == 1:
+        if len(cluster.members) == 1:
             # Synchronous mode stays on, so that a replica that joins later is promoted only once it has every commit.
             configuration['bootstrap'] = {'dcs': {'synchronous_mode_strict': False, 'single_member': True}}
         self._old_sizes = {version: self._old_sizes.get(version) or volume.size_of(volume.old_directory(version))
@@ -73,9 +78,9 @@ class Patroni:
         volume.write(SCRATCH / 'app-password', passwords['password'])
         return volume.write(CONFIGURATION / '2-member.yaml', json.dumps(configuration))
 
-    def configure(self, passwords: dict, members: int) -> bool:
+    def configure(self, passwords: dict, cluster: Cluster) -> bool:
         """Returns whether Patroni has been told of the configuration."""
-        self._needs_reload |= self._write_configuration(passwords, members)
+        self._needs_reload |= self._write_configuration(passwords, cluster)
         if self._needs_reload:
             # SIGHUP would kill a Patroni that is still starting.
             with socket.socket() as probe:

@@ -65,11 +65,15 @@ data:
         - host all all all scram-sha-256
       parameters:
         unix_socket_directories: /scratch
-        shared_buffers: ${{ int(quantity(parameters.memory).asApproximateFloat()) / 4 / 1048576 }}MB
-        max_wal_size: ${{ int(quantity(parameters.size).asApproximateFloat()) / 10 / 1048576 }}MB
-        # A member or an archiver that is down must not fill the primary's volume.
-        max_slot_wal_keep_size: ${{ int(quantity(parameters.size).asApproximateFloat()) / 4 / 1048576 }}MB
-        wal_sender_timeout: 20s
         ssl: "on"
         ssl_cert_file: /scratch/tls.pem
         ssl_key_file: /scratch/tls.pem
+  # member.py passes each of these to Patroni, unless the user has set it with patronictl edit-config. The limit on
+  # slots keeps a member or an archiver that is down from filling the primary's volume.
+  defaults.json: |
+    {
+      "shared_buffers": "${{ int(quantity(parameters.memory).asApproximateFloat()) / 4 / 1048576 }}MB",
+      "max_wal_size": "${{ int(quantity(parameters.size).asApproximateFloat()) / 10 / 1048576 }}MB",
+      "max_slot_wal_keep_size": "${{ int(quantity(parameters.size).asApproximateFloat()) / 4 / 1048576 }}MB",
+      "wal_sender_timeout": "20s"
+    }

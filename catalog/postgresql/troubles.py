@@ -1,6 +1,7 @@
 """Finds the conditions under which a member serves, but is in trouble. The readiness probe prints the first one."""
 import shutil
 
+import passwords
 import upgrade
 import volume
 from cluster import APPLICATION, Cluster, sync_command
@@ -30,7 +31,11 @@ def of_member(database: Database, name: str):
                "limit with 'patronictl edit-config --pg max_connections=...' and restart the members")
 
 
-def of_primary(database: Database, cluster: Cluster):
+def of_primary(database: Database, cluster: Cluster, secret: dict):
+    changed = passwords.changed_role(database, secret)
+    if changed:
+        yield (f'PasswordChanged: the role {changed} no longer has the password of its Secret; set new passwords with '
+               f'{sync_command("passwordVersion=...")}')
     # The archiver can confirm commits too, but no failover can use it.
     synchronous = database.column("select application_name from pg_stat_replication where sync_state <> 'async'")
     if database.value('show synchronous_standby_names') and not set(synchronous) & set(cluster.members):

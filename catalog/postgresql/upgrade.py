@@ -14,7 +14,7 @@ import threading
 import time
 
 import volume
-from cluster import UPGRADE_ANNOTATION, ApiError, Cluster, report_of, sync_command
+from cluster import APPLICATION, UPGRADE_ANNOTATION, ApiError, Cluster, report_of, sync_command
 from database import Database
 from processes import Patroni, kill_group, log, stop_postgres
 from volume import DATA, MIB, UPGRADE, VOLUME
@@ -95,9 +95,9 @@ def _explain(output: str) -> str:
     summary = [line for line in lines if not re.search('pg_upgrade_output|^Failure, exiting|^[-=]+$', line)]
     lists = [path.read_text(errors='replace') for path in sorted(files.glob('*/*.txt'))]
     errors = [line for path in sorted(files.glob('*/log/*.log'))
-              for line in path.read_text(errors='replace').splitlines()
-              if re.search('error:|FATAL:|from TOC entry', line)]
-    parts = [' '.join(' '.join(part).split()) for part in (summary, lists or errors)]
+              for line in re.findall('(?:error:|FATAL:|from TOC entry).*', path.read_text(errors='replace'))]
+    # A report can be cut short, and an error says more than the step at which it occurred.
+    parts = [' '.join(' '.join(part).split()) for part in ((summary, lists) if lists else (errors, summary)) if part]
     return ' '.join(part[:450] for part in parts).rstrip('. ')
 
 
@@ -144,6 +144,10 @@ class Attempt:
         """Prepares and checks the new directory while the old version serves. Returns the arguments of pg_upgrade."""
         if self._cluster.dynamic_configuration.get('pause'):
             raise Refused("Patroni is paused; run 'patronictl resume'")
+        # After a failure, the old version would start with a setting that it has never run with.
+        pending = database.value('select name from pg_settings where pending_restart')
+        if pending:
+            raise Refused(f"a change of {pending} waits for a restart; run 'patronictl restart {APPLICATION}-patroni'")
         lost = database.value('''select 'logical replication slot ' || slot_name from pg_replication_slots
               where slot_type = 'logical'
             union select 'subscription ' || subname from pg_subscription

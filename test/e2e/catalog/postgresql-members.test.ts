@@ -62,6 +62,7 @@ describe('the members of postgresql', {
     await cluster.startWriter();
     await expectNoLoss();
     expect(await sql('show synchronous_standby_names')).toBe('');
+    expect(await gantry('why')).toContain('No problems');
     const first = await starts();
     await sync('members=3');
     expect(await starts()).toContain(first);
@@ -90,6 +91,15 @@ describe('the members of postgresql', {
     );
     await expect(sync('version=17')).rejects.toThrow(`claim postgresql-${replica} needs`);
     await shell(replica!, 'rm /data/padding');
+
+    await shell('db-0', 'patronictl edit-config --force --pg shared_buffers=48MB');
+    await eventuallyPasses(async () =>
+      expect(await sql('select name from pg_settings where pending_restart')).toBe('shared_buffers'),
+    );
+    await expect(sync()).rejects.toThrow('a change of shared_buffers waits for a restart');
+    await shell('db-0', 'patronictl restart db-patroni --pending --force');
+    await untilStreaming();
+    expect(await sql('show shared_buffers')).toBe('48MB');
 
     await sql('create table names (name regproc)');
     await expect(sync()).rejects.toThrow('public.names.name');
@@ -193,11 +203,14 @@ describe('the members of postgresql', {
         );
     await cluster.untilReady('db', 3);
     const [old, containers] = [await secrets(), await starts()];
+    await sql("alter role app password 'chosen-phrase'");
+    await untilListed('the role app no longer has the password of its Secret');
     await sync('passwordVersion=2');
     for (const login of logins(await secrets())) await shell('db-0', login);
     for (const login of logins(old)) await expect(shell('db-0', login), login).rejects.toThrow();
     await sql('select pg_terminate_backend(pid, 5000) from pg_stat_replication');
     await untilStreaming();
     expect(await starts()).toBe(containers);
+    await untilListed('Healthy');
   });
 });
