@@ -25,7 +25,7 @@ export interface ScheduleDecision {
 
 export function decideSchedule(
   schedule: VolumeBackupSchedule,
-  claims: readonly ScheduledClaim[],
+  { claims, hasTarget }: { claims: readonly ScheduledClaim[]; hasTarget: boolean },
   nowMs: number,
 ): ScheduleDecision {
   const { spec, status } = schedule;
@@ -34,6 +34,7 @@ export function decideSchedule(
   const dueMs = spec.suspend ? undefined : lastTime(times, { afterMs, untilMs: nowMs });
   const idle = claims.filter(({ backups }) => backups.every(hasEnded));
   const { activeAlerts, changesAtMs } = evaluateScheduleHealth(schedule, { claims, nowMs });
+  const healthy = hasTarget ? healthCondition(claims, activeAlerts[0]) : missingTarget(spec.targetName);
   const never = Number.POSITIVE_INFINITY;
   return {
     create:
@@ -42,7 +43,7 @@ export function decideSchedule(
     status: {
       ...status,
       ...(dueMs === undefined ? {} : { lastScheduleTime: timestamp(dueMs) }),
-      conditions: withCondition(status.conditions, healthCondition(claims, activeAlerts[0]), nowMs),
+      conditions: withCondition(status.conditions, healthy, nowMs),
     },
     nextMs: Math.min(nextTime(times, nowMs) ?? never, changesAtMs ?? never),
   };
@@ -62,6 +63,11 @@ function backupAt(
     metadata: { name, namespace: metadata.namespace, labels: { [scheduleLabel]: metadata.name } },
     spec: { claimName, targetName, hooks, verifyPercent },
   };
+}
+
+function missingTarget(name: string): NewCondition {
+  const message = `backup target "${name}" does not exist; an administrator creates one with 'gantry volume backup-target'`;
+  return { type: 'Healthy', status: 'False', reason: 'TargetNotFound', message };
 }
 
 function healthCondition(claims: readonly ScheduledClaim[], alert: ActiveAlert | undefined): NewCondition {

@@ -1,8 +1,9 @@
 /** The VolumeBackupSchedule controller. It sets `lastScheduleTime` only after creating all backups that are due. */
 import { isDeepStrictEqual } from 'node:util';
-import { VolumeBackup, VolumeBackupSchedule } from '../../../../api/kinds/resources.ts';
+import { BackupTarget, VolumeBackup, VolumeBackupSchedule } from '../../../../api/kinds/resources.ts';
 import { hasReason } from '../../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
+import { keyOf } from '../../../../api/meta/object-meta.ts';
 import type { ReconcileContext, Result } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../../../toolkit/ignoring-changes.ts';
@@ -13,6 +14,12 @@ import { scheduleControllerBuilder, scheduledClaims } from './scheduled-claims.t
 const longestWaitMs = 600_000;
 
 export const backupScheduleController = scheduleControllerBuilder()
+  .watches(BackupTarget, ({ metadata }, { cache }) =>
+    cache(VolumeBackupSchedule)
+      .list()
+      .filter(({ spec }) => spec.targetName === metadata.name)
+      .map(keyOf),
+  )
   .options({ name: 'backup-schedules' })
   .reconcile(reconcileSchedule);
 
@@ -21,11 +28,14 @@ async function reconcileSchedule(
   context: ReconcileContext,
 ): Promise<Result | undefined> {
   if (schedule.metadata.deletionTimestamp !== undefined) return undefined;
-  const { client, clock, events } = context;
+  const { cache, client, clock, events } = context;
   const nowMs = clock.now();
   const { create, expired, status, nextMs } = decideSchedule(
     schedule,
-    scheduledClaims(schedule, context),
+    {
+      claims: scheduledClaims(schedule, context),
+      hasTarget: cache(BackupTarget).get(schedule.spec.targetName) !== undefined,
+    },
     nowMs,
   );
   for (const draft of create)

@@ -40,6 +40,15 @@ describe('a schedule', () => {
     await expect(create({ retention: { last: 0 } })).rejects.toThrow(/spec.retention.last.*at least 1/);
   });
 
+  it('is unhealthy before its first backup if its target does not exist', async () => {
+    await create({ targetName: 'elsewhere' });
+    await world.pass(1000);
+    expect(conditionOf((await status()).conditions, 'Healthy')).toMatchObject({
+      status: 'False',
+      reason: 'TargetNotFound',
+    });
+  });
+
   it('expires only its own backups, never because of failures, and alerts until one succeeds', async () => {
     await world.createBackup('manual');
     await create({ retention: { last: 2 } });
