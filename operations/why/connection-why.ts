@@ -67,10 +67,12 @@ export async function explainConnection(
     from.task && protocol === 'TCP' ? { from: from.task, probe: { host: to.address, port } } : undefined,
   );
   const prober = new Prober(scope.client);
-  const [{ items: policies }] = await Promise.all([
-    scope.client.list(NetworkPolicy),
+  const namespaces = new Set([from, to].flatMap(({ task }) => task?.metadata.namespace ?? []));
+  const [lists] = await Promise.all([
+    Promise.all([...namespaces].map((namespace) => scope.client.list(NetworkPolicy, { namespace }))),
     prober.send(checks.filter((check) => check !== undefined)),
   ]);
+  const policies = lists.flatMap(({ items }) => items);
   const results = prober.results();
   return {
     from,

@@ -36,6 +36,17 @@ test('names the rule that allows a connection on each port that the server decla
   });
 });
 
+test('needs no permission outside the namespace of the two tasks', async () => {
+  await line.gantry('apply -f -', {
+    stdin: `{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: alice},
+      subjects: [{kind: User, name: alice}], roleRef: {kind: ClusterRole, name: view}}`,
+  });
+  const { out, err } = await line.gantry('why connection web db', {
+    user: { name: 'alice', groups: ['system:authenticated'] },
+  });
+  expect(out, err).toContain('allowed by default/db');
+});
+
 test('names the policies that deny a connection', async () => {
   const refused = 'refused: db is selected by NetworkPolicy default/db, and no policy rule allows';
   expect((await line.gantry('why connection other db sql')).out).toContain(`${refused} default/other`);
