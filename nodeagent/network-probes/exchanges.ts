@@ -103,7 +103,11 @@ async function postgres({ socket, startTls, target }: Session): Promise<Answer> 
   if (type === 'E') return { refusal: postgresRefusal(first) };
   if (first.length > 1 || !'SN'.includes(type)) throw failure('WrongProtocol');
   const stream = type === 'S' ? await startTls() : socket;
-  if (user === undefined) return {};
+  if (user === undefined) {
+    // The server would log an error if the connection ended before it has finished its half of the TLS handshake.
+    await receive(stream.end()).catch(() => {});
+    return {};
+  }
   const name = `application_name\0${probeCommand}\0`;
   const names = name.repeat(isPadded ? Math.ceil(padding.length / name.length) : 1);
   const startup = Buffer.from(`\0\0\0\0\0\x03\0\0user\0${user}\0database\0${database}\0${names}\0`, 'latin1');

@@ -1,4 +1,5 @@
 /** Measures, ranks the faults, asks what led to the first one, and states the result (design 0084). */
+import { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import type { Health } from '../../api/meta/health.ts';
 import { withoutOldCredentials } from './advice-guard.ts';
 import { workloadOf } from './causes/remedies.ts';
@@ -70,14 +71,17 @@ export async function conclude(
   const explanations = methods.map(({ explain }) =>
     explain ? investigation.optional('what has changed', explain(failure, subject, investigation)) : [],
   );
-  const differences = rankDifferences((await Promise.all(explanations)).flatMap((each) => each ?? []));
+  const isObserved = !measured || measured.certainty === 'Known';
+  // If nothing is known to fail, a change that could merely cause a failure is not worth a suspicion.
+  const differences = rankDifferences((await Promise.all(explanations)).flatMap((each) => each ?? [])).filter(
+    (each) => isObserved || each.isContext || isAtLeast(each, 'Timing'),
+  );
   const findings = { ...ranking, lead, failure, differences };
   const blamed = blamedDifference(findings);
   const message = clausesOf(findings, blamed).map(investigation.safe).join('; ');
   const suspects = redacted(suspectsOf(findings, blamed));
   const origin = originOf(findings, blamed);
   const further = suspects.filter(({ object }) => !isSameObject(object, origin));
-  const isObserved = !measured || measured.certainty === 'Known';
   const fixes = await investigation.evaluate((graph) =>
     isObserved ? fixesOf(findings, { blamed, origin }, graph) : [],
   );
@@ -170,13 +174,14 @@ function suspectsOf(
     differences.flatMap((each) =>
       each.suspicion && isWanted(each) ? { object: each.origin, message: each.suspicion } : [],
     );
+  const isFullClaim = lead.origin.kind === PersistentVolumeClaim.kind && !lead.isSymptom;
   const all = [
     ...tied((each) => isAtLeast(each, 'Timing')),
     ...own,
     ...faults(isCause),
     ...tied(({ tie }) => tie === 'Possible'),
     ...faults(({ isRisk, isSymptom }) => lead.isSymptom && isSymptom && !isRisk),
-    ...faults(({ isRisk }) => isRisk),
+    ...faults(({ isRisk, origin }) => isRisk && !(isFullClaim && isSameObject(origin, lead.origin))),
     ...tied(({ tie }) => tie === 'None' && !blamed),
   ];
   return all.filter(({ message }, at) => all.findIndex((each) => each.message === message) === at);

@@ -2,14 +2,17 @@
 
 const strongError = /error|fatal|panic|exception/i;
 const weakError =
-  /\b(err|fail(s|ed|ure)?|cannot|can't|could not|unable|denied|invalid|not (allowed|found|exist))\b/i;
+  /\b(err|fail(s|ed|ure)?|cannot|can't|could not|unable|denied|invalid|bad|corrupt(ed|ion)?|not (allowed|found|exist))\b/i;
 const lookupError =
   /ENOTFOUND|EAI_AGAIN|NXDOMAIN|getaddrinfo|no such host|bad address|unknown ?host|resolve|translate host|service not known|name resolution/i;
 const connectError =
   /ECONN|ETIMEDOUT|UNREACH|time[d ]{0,2}out|deadline exceeded|no route|(?<!many )connect(ion|ing)?\b|socket|broken pipe/i;
 
+const warningLevel = /^.{0,60}\bwarn(ing)?\b/i;
+
 const maxErrors = 5;
 const excerptLines = 15;
+const finalLines = 3;
 const phraseWords = 4;
 
 /** An indented line continues the line before it, as in a stack trace. */
@@ -48,15 +51,18 @@ export function errorsIn(log: readonly string[]): string[] {
 /** Returns the line that best says what went wrong. A stack trace or a version banner often follows it. */
 export function tellingLine(log: readonly string[]): string | undefined {
   const errors = log.filter((line) => isHead(line) && isError(line)).slice(-maxErrors);
-  return errors.findLast((line) => strongError.test(line)) ?? errors.at(-1) ?? log.at(-1);
+  const serious = errors.filter((line) => !warningLevel.test(line));
+  const candidates = serious.length > 0 ? serious : errors;
+  return candidates.findLast((line) => strongError.test(line)) ?? candidates.at(-1) ?? log.at(-1);
 }
 
-/** Returns the end of the log, or an earlier part if that has the telling line. Repeated lines appear once. */
+/** Returns the end of the log, after the part with the telling line if that is earlier. Repeated lines appear once. */
 export function excerptOf(log: readonly string[]): string[] {
   const lines = log.filter((line, at) => !isHead(line) || !log.includes(line, at + 1));
   const telling = lines.lastIndexOf(tellingLine(log) ?? '');
   const start = Math.max(0, Math.min(telling - 2, lines.length - excerptLines));
-  return lines.slice(start, start + excerptLines);
+  if (start + excerptLines >= lines.length) return lines.slice(start);
+  return [...lines.slice(start, start + excerptLines - finalLines - 1), '…', ...lines.slice(-finalLines)];
 }
 
 /** Returns whether the text has `term` as a whole word, name or address, in any case. */

@@ -1,5 +1,5 @@
 /** Finds why a Service reaches no task: its selector, its target port, or the workload behind it. Pure functions. */
-import { taskLabels } from '../../../api/kinds/health/related.ts';
+import { isKind, taskLabels } from '../../../api/kinds/health/related.ts';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { Job, Node, type Service, Task } from '../../../api/kinds/resources.ts';
@@ -118,6 +118,15 @@ function examineSelector(service: Service, graph: ObjectGraph): Finding {
   if (lacksOnlyLabels && isProblem(graph.health(best.candidate)))
     return { cause, next: workloadOf(best.candidate, graph), isSuspected: true };
   const name = referenceTo(idOf(workloadOf(best.candidate, graph)));
+  const [role] = Object.keys(selector).filter((key) => !Object.hasOwn(best.labels, key));
+  const tasks = isKind(best.candidate, Job) ? graph.tasksOf(best.candidate) : [];
+  if (lacksOnlyLabels && role && tasks.some(({ metadata }) => metadata.labels?.[role] !== undefined))
+    return {
+      cause: {
+        ...cause,
+        message: `${cause.message}; the program of ${name} sets the label ${role}, and has given none of its tasks that value`,
+      },
+    };
   const removed = Object.fromEntries(Object.keys(selector).map((key) => [key, null]));
   return {
     cause: {

@@ -15,7 +15,7 @@ import type { Difference, Failure, Fault, Measurement, Method, Subject } from '.
 import { targetsOnPath } from '../methods/subject.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import { changeDifferences } from './changes.ts';
-import { readFormerTasks, readMetadataChange } from './former-state.ts';
+import { noFormerTasks, readFormerTasks, readMetadataChange } from './former-state.ts';
 import { logDifferences, logFaults } from './logs.ts';
 import { labelledObjects, metadataDifferences } from './metadata.ts';
 import { readNearbyChanges } from './nearby-changes.ts';
@@ -144,7 +144,7 @@ async function explain(
     ...labelled.map(idOf),
   ]);
   const histories = lastDayOf(recorded, investigation.scope.clock.now());
-  const [logs, former = [], ...metadata] = await Promise.all([
+  const [logs, former = noFormerTasks, ...metadata] = await Promise.all([
     arrivedLogs(investigation),
     investigation.optional(
       'the earlier tasks',
@@ -156,7 +156,7 @@ async function explain(
   ]);
   const onPath = [...subject.tasks, ...subject.servers];
   return investigation.evaluate((graph) => {
-    const inquiry = { failure, histories, graph };
+    const inquiry = { failure, histories, former, graph };
     const sinceStart = { ...inquiry, histories: recorded };
     // A program that fails for no visible reason can have many more causes than a fault that the objects show.
     const ofSymptom = (): Difference[] => [
@@ -181,7 +181,7 @@ async function explain(
       ...(isAtRunTime
         ? [
             ...arrivalDifferences(neighbors, inquiry),
-            ...successorDifferences(firstOfEachJob(onPath), former, inquiry),
+            ...successorDifferences(firstOfEachJob(onPath), inquiry),
           ]
         : []),
     ];

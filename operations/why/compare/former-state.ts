@@ -33,12 +33,16 @@ async function listBefore(
   }
 }
 
-/** Returns the ready tasks before the first change or event that led up to the failure. */
+/** The tasks that were ready before the first, and before the last, of the changes and stops that led up to the failure. */
+export type FormerTasks = Record<'first' | 'last', readonly Task[]>;
+
+export const noFormerTasks: FormerTasks = { first: [], last: [] };
+
 export async function readFormerTasks(
   { namespace, onsetMs, histories }: { namespace: string | undefined; onsetMs: number; histories: Histories },
   investigation: Investigation,
-): Promise<Task[]> {
-  if (namespace === undefined || Number.isNaN(onsetMs)) return [];
+): Promise<FormerTasks> {
+  if (namespace === undefined || Number.isNaN(onsetMs)) return noFormerTasks;
   const stops = await investigation.scope.client.list(Event, { namespace, fieldSelector: 'reason=Killing' });
   const moments = [
     ...stops.items.map(({ lastTimestamp = '', metadata }) => ({
@@ -47,10 +51,18 @@ export async function readFormerTasks(
     })),
     ...[...histories.values()].flat().flatMap(({ before, edit }) => (before ? edit : [])),
   ].filter(({ time }) => Date.parse(time) >= onsetMs - indirectMs);
-  if (moments.length === 0) return [];
-  const first = Math.min(...moments.map(({ revision }) => revision));
-  const tasks = (await listBefore(Task, first, { namespace }, investigation)) as Task[];
-  return tasks.filter(({ status }) => isConditionTrue(status.conditions, 'Ready'));
+  const readyBefore = async (moment: { revision: number } | undefined): Promise<Task[]> => {
+    const tasks = moment
+      ? ((await listBefore(Task, moment.revision, { namespace }, investigation)) as Task[])
+      : [];
+    return tasks.filter(({ status }) => isConditionTrue(status.conditions, 'Ready'));
+  };
+  moments.sort((left, right) => left.revision - right.revision);
+  const [first, last] = await Promise.all([
+    readyBefore(moments[0]),
+    readyBefore(moments.slice(1).findLast(({ time }) => Date.parse(time) <= onsetMs)),
+  ]);
+  return { first, last };
 }
 
 /** Returns the last change to the object's labels or annotations, if the store or the object's history shows one. */

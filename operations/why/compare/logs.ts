@@ -77,12 +77,13 @@ function silenceOf({ patterns }: TimedLog, nowMs: number): Pattern | undefined {
   const [main] = patterns.toSorted((left, right) => right.timesMs.length - left.timesMs.length);
   if (!main || main.isTrouble || main.timesMs.length < 10 || lastMs(main) - firstMs(main) < 10_000)
     return undefined;
-  // A new version may just word its lines differently.
-  if (
-    main.text === '' &&
-    patterns.some((each) => each.timesMs.length >= minRepeats && nowMs - lastMs(each) <= currentMs)
-  )
-    return undefined;
+  // A new version may just word its lines differently, and a server that has changed its role logs other ones.
+  const isSuccessor = (each: Pattern): boolean =>
+    (main.text === '' ||
+      (!each.isTrouble && lastMs(each) - firstMs(each) >= currentMs / 2 && firstMs(each) >= lastMs(main))) &&
+    each.timesMs.length >= minRepeats &&
+    nowMs - lastMs(each) <= currentMs;
+  if (patterns.some(isSuccessor)) return undefined;
   const times = main.timesMs.slice(-50);
   const longestPauseMs = Math.max(...times.slice(1).map((timeMs, at) => timeMs - times[at]!));
   const silentMs = nowMs - lastMs(main);

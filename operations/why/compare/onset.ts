@@ -4,7 +4,7 @@
  */
 import { healthOf } from '../../../api/kinds/health/health.ts';
 import { restartedAtAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
-import type { Job, Task } from '../../../api/kinds/resources.ts';
+import { type Job, Task } from '../../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import { type Setting, settingsOf } from '../../../api/kinds/tasks/task-settings.ts';
@@ -22,6 +22,7 @@ import { mentions } from '../log-errors.ts';
 import type { Failure } from '../methods/method.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import { deletionsOf } from './counterfactual.ts';
+import type { FormerTasks } from './former-state.ts';
 import type { Histories, RecentChange } from './recent-changes.ts';
 
 /** A program that works for longer than this after a change has not failed because of it, as far as timing can tell. */
@@ -53,6 +54,7 @@ const templateFailures = /OOMKilled|ContainerCannotRun|CreateContainer|NotFound|
 export interface Inquiry {
   failure: Failure;
   histories: Histories;
+  former: FormerTasks;
   graph: ObjectGraph;
 }
 
@@ -168,6 +170,12 @@ export function lastStartMs(task: Task): number {
   return Math.max(createdMs(task), ...starts.map(Date.parse));
 }
 
+/** The status keeps only the last two starts, so the creation stands for the first start of a task that has restarted. */
+function firstStartMs(task: Task): number {
+  const hasRestarted = containerStatusesOf(task).some(({ restartCount }) => restartCount > 0);
+  return hasRestarted ? createdMs(task) : lastStartMs(task);
+}
+
 /** A later edit replaces the tasks, but its record shows when their failure began. */
 function workedForAWhile(release: RecentChange, histories: Histories): boolean {
   const history = histories.get(idKey(release.object)) ?? [];
@@ -190,10 +198,6 @@ function failedOnArrival({ timeMs, object }: RecentChange, task: Task, { failure
   const isHealthy = graph.health(task)?.state === 'Healthy';
   if (!isHealthy && reached.some(isSettled)) return false;
   if (!isHealthy && siblings.some((each) => isServing(each) && !reached.includes(each))) return true;
-  const firstStartMs = (each: Task): number =>
-    containerStatusesOf(each).some(({ restartCount }) => restartCount > 0)
-      ? createdMs(each)
-      : lastStartMs(each);
   const arrivalMs = Math.min(...reached.map(firstStartMs));
   // A release replaces tasks at once, while a setting waits for the next start.
   const isLate = object.kind === workloadOf(task, graph).kind && arrivalMs > timeMs + rolloutMs;
@@ -237,6 +241,18 @@ function settingChanges(task: Task, { histories }: Inquiry): RecentChange[] {
   return lastSettingChanges(task, histories).filter((change) => !isRevert(change, histories));
 }
 
+/** Returns whether the task cannot even start, although an earlier one became ready with the same settings. */
+function predecessorWorked({ timeMs }: RecentChange, task: Task, { former, graph }: Inquiry): boolean {
+  const isPredecessor = ({ metadata, spec }: Task): boolean =>
+    spec.job === task.spec.job &&
+    metadata.uid !== task.metadata.uid &&
+    !graph.list(Task, task).some((each) => each.metadata.uid === metadata.uid);
+  return (
+    !isServing(task) &&
+    [...former.first, ...former.last].some((each) => createdMs(each) >= timeMs && isPredecessor(each))
+  );
+}
+
 function brokeTask(change: RecentChange, task: Task, inquiry: Inquiry): boolean {
   const { failure, histories, graph } = inquiry;
   const { timeMs } = change;
@@ -251,7 +267,11 @@ function brokeTask(change: RecentChange, task: Task, inquiry: Inquiry): boolean 
     .some((edit) => workedBefore(edit, failure.cause.reason));
   if (hasWorkedWithIt || failure.onsetMs < timeMs - clockSkewMs) return false;
   const isLogged = isInErrors(change, failure.errors);
-  if (createdMs(task) >= timeMs) return isLogged || failedOnArrival(change, task, inquiry);
+  if (createdMs(task) >= timeMs) {
+    if (failure.onsetMs > firstStartMs(task) + indirectMs || predecessorWorked(change, task, inquiry))
+      return false;
+    return isLogged || failedOnArrival(change, task, inquiry);
+  }
   const isMounted = alteredSettings(change, task).some(({ type }) => type === 'file');
   // A variable cannot have caused the first crash of an older task, but it can keep the task from starting again.
   return isMounted

@@ -118,19 +118,17 @@ function splitDifference(
   return [{ tie: isBuild ? 'Corroborated' : 'Possible', origin, fact, isContext: true, suspicion: fact }];
 }
 
-/** Finds what differs from the `former` tasks although the workload's template does not, as when a tag has moved. */
+/** Finds what differs from the former tasks although the workload's template does not, as when a tag has moved. */
 export function successorDifferences(
   tasks: readonly Task[],
-  former: readonly Task[],
-  inquiry: Inquiry,
+  { failure, former, graph }: Inquiry,
 ): Difference[] {
-  const { failure, graph } = inquiry;
   const isAtOnset = (task: Task): boolean =>
     createdMs(task) - clockSkewMs <= failure.onsetMs && failure.onsetMs <= lastStartMs(task) + indirectMs;
   return tasks.filter(isAtOnset).flatMap((task): Difference[] => {
     const workload = workloadOf(task, graph);
     const imagesOf = ({ spec }: Task): string => `${spec.containers[0]?.image}`;
-    const earlier = former.filter(
+    const earlier = former.first.filter(
       (each) => workloadOf(each, graph) === workload && imagesOf(each) === imagesOf(task),
     );
     const contrasts = earlier.length > 0 ? contrastsOf([task], earlier, new Map()) : [];

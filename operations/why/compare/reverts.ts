@@ -1,6 +1,8 @@
 /** Builds the commands that revert changes, with the restarts without which tasks would keep a wrong value. Pure functions. */
-import { Job, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
+import { applicationAnnotation } from '../../../api/kinds/applications/application-names.ts';
+import { Application, Job, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
+import { splitKey } from '../../../api/meta/object-meta.ts';
 import { inSequence, Remedies, templateRemedies } from '../causes/remedies.ts';
 import { idKey, type Remedy } from '../diagnosis.ts';
 import { configOf } from '../failure.ts';
@@ -19,6 +21,7 @@ export function restartOf(object: Task | Job, graph: ObjectGraph): Remedy | unde
 export function revertOf(changes: readonly RecentChange[], graph: ObjectGraph): Remedy | undefined {
   if (changes.length === 0 || changes.some(({ object }) => object.kind === PersistentVolumeClaim.kind))
     return undefined;
+  if (changes.some((change) => wentWithApplication(change, graph))) return undefined;
   // Revert settings first, because the undo of a workload starts tasks that read them.
   const hasSpec = ({ before }: RecentChange): number => Number(before?.spec !== undefined);
   const undos = changes
@@ -34,6 +37,13 @@ export function revertOf(changes: readonly RecentChange[], graph: ObjectGraph): 
         : remedies.run('Revert the change', 'undo');
     });
   return inSequence([...undos, ...changes.flatMap((change) => restartsAfter(change, graph))]);
+}
+
+/** An undo would bring back only this object, and not the rest of its application. */
+function wentWithApplication({ before, after }: RecentChange, graph: ObjectGraph): boolean {
+  const owner = before?.metadata.annotations?.[applicationAnnotation];
+  if (!before || after || owner === undefined) return false;
+  return graph.isMissing(Application, before, splitKey(owner).name);
 }
 
 /** Restarts each job that has read the wrong value, unless it has `update.follow: settings`. */

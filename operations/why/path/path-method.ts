@@ -12,6 +12,7 @@ import { linkFindings } from './link-faults.ts';
 import { linksOf } from './links.ts';
 import { Prober } from './prober.ts';
 import { readProxyLogs } from './proxy-log.ts';
+import { silentNodeFindings } from './silent-nodes.ts';
 import { trafficFindings } from './traffic-faults.ts';
 
 /** An agent that has not responded by then is unreachable, which is a result too. */
@@ -45,6 +46,7 @@ export const pathMethod: Method = {
         ...trafficFindings(logs.requests, context),
         ...entranceFindings(context),
         ...linkFindings(context),
+        ...silentNodeFindings(context),
       ];
     });
     const reported = new Set<string>();

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { CopyPlanner } from '../../../catalog/object-store/copy-planner.ts';
+import { CopyPlanner, type Seals } from '../../../catalog/object-store/copy-planner.ts';
+import type { Copy } from '../../../catalog/object-store/layout.ts';
 
 const minute = 60_000;
 const passMs = 5000;
@@ -11,15 +12,16 @@ const passMs = 5000;
  */
 class Store {
   nowMs = 0;
-  commands = [];
-  down = new Set();
-  /** Each copy has `id`, `server`, `bytes`, and `isReadOnly`. A write adds one byte. */
-  copies = [];
-  #seals = [];
-  #movedMs = new Map();
-  #planner;
+  servers: string[];
+  commands: string[] = [];
+  down = new Set<string>();
+  /** A write adds one byte. */
+  copies: Copy[] = [];
+  #seals: Seals = [];
+  #movedMs = new Map<number, number>();
+  #planner!: CopyPlanner;
 
-  constructor(servers, placement) {
+  constructor(servers: string, placement: string[]) {
     this.servers = [...servers];
     for (const [id, holders] of placement.entries())
       for (const server of holders) this.copies.push({ id, server, bytes: 0, isReadOnly: false });
@@ -30,19 +32,19 @@ class Store {
     this.#planner = new CopyPlanner({ servers: this.servers.length, copies: 2 }, this.#seals);
   }
 
-  start(server) {
+  start(server: string) {
     this.down.delete(server);
     for (const copy of this.copies) if (copy.server === server) copy.isReadOnly = false;
   }
 
-  replace(server) {
+  replace(server: string) {
     this.copies = this.copies.filter((copy) => copy.server !== server);
   }
 
-  holders = (id) => this.copies.filter((copy) => copy.id === id).map(({ server }) => server);
+  holders = (id: number) => this.copies.filter((copy) => copy.id === id).map(({ server }) => server);
   counts = () => this.servers.map((server) => this.copies.filter((copy) => copy.server === server).length);
 
-  run(ms) {
+  run(ms: number) {
     for (const endMs = this.nowMs + ms; this.nowMs < endMs; this.nowMs += passMs) {
       const layout = this.#layout();
       const { seals, toSeal, toUnseal, command } = this.#planner.plan(layout, this.nowMs);
@@ -55,15 +57,15 @@ class Store {
   }
 
   #layout() {
-    const volumes = new Map();
+    const volumes = new Map<number, Copy[]>();
     for (const copy of this.copies.filter(({ server }) => !this.down.has(server)))
       volumes.set(copy.id, [...(volumes.get(copy.id) ?? []), copy]);
     return { servers: this.servers.filter((server) => !this.down.has(server)), fullServers: [], volumes };
   }
 
-  #execute(command) {
+  #execute(command: string) {
     this.commands.push(command);
-    const flag = (name) => new RegExp(`-${name} (\\S+)`).exec(command)?.[1];
+    const flag = (name: string) => new RegExp(`-${name} (\\S+)`).exec(command)?.[1];
     const id = Number(flag('volumeId'));
     const source = this.copies.find(
       (copy) => copy.id === id && copy.server === (flag('source') ?? flag('node')),
@@ -71,14 +73,14 @@ class Store {
     if (!source) return;
     this.#movedMs.set(id, this.nowMs);
     if (flag('target'))
-      this.copies.push({ id, server: flag('target'), bytes: source.bytes, isReadOnly: false });
+      this.copies.push({ id, server: flag('target')!, bytes: source.bytes, isReadOnly: false });
     if (!command.startsWith('volume.copy')) this.copies = this.copies.filter((copy) => copy !== source);
   }
 
   #write() {
     for (const [id, copies] of this.#layout().volumes) {
       if (copies.length !== 2 || copies.some(({ isReadOnly }) => isReadOnly)) continue;
-      if (this.nowMs - this.#movedMs.get(id) < 10 * minute)
+      if (this.nowMs - this.#movedMs.get(id)! < 10 * minute)
         throw new Error(`a write to volume ${id} has one copy`);
       if (this.holders(id).length > 2) throw new Error(`a copy of volume ${id} misses a write`);
       for (const copy of copies) copy.bytes++;
@@ -87,8 +89,8 @@ class Store {
 }
 
 const threeServers = () => new Store('abc', ['ab', 'bc', 'ac']);
-const changes = ({ commands }) => commands.filter((command) => !command.startsWith('volume.check'));
-const sealed = ({ copies }) => copies.filter(({ isReadOnly }) => isReadOnly);
+const changes = ({ commands }: Store) => commands.filter((command) => !command.startsWith('volume.check'));
+const sealed = ({ copies }: Store) => copies.filter(({ isReadOnly }) => isReadOnly);
 
 it('copies nothing during a rolling restart', () => {
   const store = threeServers();
@@ -133,7 +135,7 @@ it('compares the copies of a volume before it deletes the smallest', () => {
 
 it('does not unseal a copy that SeaweedFS has made read-only', () => {
   const store = new Store('abc', ['a']);
-  store.copies[0].isReadOnly = true;
+  store.copies[0]!.isReadOnly = true;
   store.run(15 * minute);
   expect(store.copies.map(({ isReadOnly }) => isReadOnly)).toEqual([true, false]);
 });

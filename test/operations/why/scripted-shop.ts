@@ -97,7 +97,7 @@ export class ScriptedShop {
   }
 
   /** Starts a further task, which `log`, `crash` and `stop` then act on. */
-  async addReplica(name: string, status: object = {}, imageID?: string): Promise<void> {
+  async addReplica(name: string, status: object = {}, imageID?: string, node = 'n1'): Promise<void> {
     const { client } = this.#line.cluster;
     const owner = await client.get(Job, { namespace, name });
     const task = `${name}-0-${++this.#starts}`;
@@ -111,7 +111,7 @@ export class ScriptedShop {
       },
       spec: { ...owner.spec.template.spec, job: name },
     });
-    await client.commit({ mode: 'AllOrNothing', binds: [{ namespace, name: task, node: 'n1' }] });
+    await client.commit({ mode: 'AllOrNothing', binds: [{ namespace, name: task, node }] });
     await this.report(Task, task, {
       phase: 'Running',
       startTime: this.#now,

@@ -296,3 +296,48 @@ test('a load balancer with only a private address gets a warning once a node has
     'Warning: Service db has only the private address 10.1.0.5',
   );
 });
+
+describe('a Secret with which the job has worked', () => {
+  beforeEach(async () => {
+    await shop.apply(secret('postgres://app:second-secret@db/shop'));
+    await shop.start('web');
+  });
+
+  test('is not blamed for a password that is refused minutes later', async () => {
+    await shop.pass(300);
+    await shop.failRequests('web', refused);
+    expect((await shop.why('web')).cause).not.toContain('secret/login');
+  });
+
+  test('is not blamed if the next task crashes', async () => {
+    await shop.pass(20);
+    await shop.gantry('rollout restart job/web');
+    await shop.start('web');
+    await shop.crash('web', 'Bad file format');
+    expect((await shop.why('web')).cause).not.toContain('secret/login');
+  });
+});
+
+test('a server that logs other lines since it changed its role is not said to hang', async () => {
+  shop.timedLog('db', [200, 60, 'I am the leader'], [59, 0, 'I am a replica']);
+  expect((await shop.why('db')).suspects).toEqual([]);
+});
+
+test('no undo is advised for one object of a deleted application', async () => {
+  await shop.gantry('annotate service/db gantry.dev/application=default/database');
+  await shop.gantry('delete service/db');
+  await shop.failRequests('web', 'Error: getaddrinfo ENOTFOUND db');
+  expect(await shop.why('web')).toMatchObject({
+    cause: expect.stringContaining('was deleted'),
+    fix: undefined,
+  });
+});
+
+test("no new selector is advised for a Service that selects by a program's role", async () => {
+  await shop.gantry('label task/db-0-1 role=primary');
+  await shop.gantry('patch service/db -p {"spec":{"selector":{"role":"replica"}}}');
+  shop.jump(7200);
+  const { cause, remedies } = JSON.parse(await shop.gantry('why service/db -o json'));
+  expect(cause).toContain('sets the label role');
+  expect(JSON.stringify(remedies)).not.toContain('patch');
+});

@@ -1,6 +1,6 @@
 /** Tests which hop `gantry why` blames for the results of its probes. test/e2e/why/path.suite.ts sends real ones. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { Service } from '../../../../api/kinds/resources.ts';
+import { Node, Service } from '../../../../api/kinds/resources.ts';
 import type {
   NameLookup,
   NetworkProbe,
@@ -18,6 +18,7 @@ interface Network {
   attempt?: (probe: Sent) => Partial<ProbeAttempt> | false;
   lookup?: (probe: Sent) => Partial<NameLookup> | false;
   report?: Partial<ProbeReport>;
+  lostTask?: string;
 }
 
 let shop: ScriptedShop;
@@ -63,6 +64,7 @@ async function why(network: Network = {}, name = 'web'): ReturnType<ScriptedShop
   const call: Interception['call'] = async ({ path = '' }, proceed) => {
     const [, from, query] = /tasks\/(\w+)-[^/]*\/exec\?(.*)/.exec(path) ?? [];
     if (!from) return proceed();
+    if (path.includes(`/${network.lostTask}/`)) throw new Error('the node cannot be reached');
     const words = new URLSearchParams(query).getAll('command').slice(1);
     const probes = words.map((word): Sent => ({ ...JSON.parse(word), from, at: 0 }));
     sent.push(...probes);
@@ -110,6 +112,14 @@ describe('a healthy job', () => {
         { message: expect.stringMatching(/^task worker.*the fault is in the network of task worker/) },
       ],
     });
+  });
+
+  test('has a suspect if the node of one of its tasks has just been lost', async () => {
+    await shop.apply('{apiVersion: v1, kind: Node, metadata: {name: n2}}');
+    await shop.report(Node, 'n2', { allocatable: { cpu: '16', memory: '16Gi', pods: '20' } });
+    await shop.addReplica('web', {}, undefined, 'n2');
+    const { suspects } = await why({ lostTask: 'web-0-6' });
+    expect(suspects[0]?.message).toContain('node n2, which runs task web-0-6, does not respond');
   });
 
   test('whose database is frozen has a cause', async () => {
