@@ -1,7 +1,12 @@
 /** Makes one connection of a probe, and records how far it gets. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { checkServerIdentity, connect as connectTls, type TLSSocket } from 'node:tls';
+import {
+  checkServerIdentity,
+  connect as connectTls,
+  type DetailedPeerCertificate,
+  type TLSSocket,
+} from 'node:tls';
 import type { PeerCertificateFacts, ProbeAttempt } from '../../api/meta/streams/network-probes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { familyOf } from '../../lib/ip-address.ts';
@@ -65,9 +70,20 @@ function codeOf(error: unknown): string {
 }
 
 function certificateOf(socket: TLSSocket, name: string): PeerCertificateFacts | undefined {
-  const certificate = socket.getPeerCertificate();
+  const certificate = socket.getPeerCertificate(true);
   if (!certificate?.raw) return undefined;
   const names = certificate.subjectaltname?.split(', ').map((each) => each.replace(/^[^:]*:/, ''));
+  const issuers = new Set<DetailedPeerCertificate>();
+  // A root is its own issuer.
+  for (
+    let each = certificate.issuerCertificate;
+    each && each !== certificate && !issuers.has(each);
+    each = each.issuerCertificate
+  )
+    issuers.add(each);
+  const [issuerNotAfterMs] = [...issuers]
+    .map(({ valid_to }) => Date.parse(valid_to))
+    .sort((left, right) => left - right);
   const trustError = `${socket.authorizationError ?? ''}`;
   return {
     names: (names ?? [`${certificate.subject?.CN ?? ''}`])
@@ -76,6 +92,7 @@ function certificateOf(socket: TLSSocket, name: string): PeerCertificateFacts | 
     isForName: checkServerIdentity(name, certificate) === undefined,
     notBeforeMs: Date.parse(certificate.valid_from),
     notAfterMs: Date.parse(certificate.valid_to),
+    issuerNotAfterMs,
     trustError: trustError === '' || trustError.includes('ALTNAME') ? undefined : trustError,
   };
 }

@@ -79,6 +79,8 @@ export interface PeerCertificateFacts {
   /** The period in which the server's own certificate is valid, in Unix milliseconds. */
   notBeforeMs: number;
   notAfterMs: number;
+  /** When the first of the issuers' certificates that the server has sent expires. */
+  issuerNotAfterMs?: number | undefined;
   /** OpenSSL's code if the public authorities do not vouch for the chain. The task may trust others. */
   trustError?: string | undefined;
 }

@@ -307,8 +307,8 @@ class GatewayRoutesBuilder {
     const showing = this.#listeners.filter((each) => each.certificates.length > 0);
     const isNext = (host: string): boolean =>
       !taken.has(host) && mostSpecific(showing, (each) => each.hostname, host)?.hostname === hostname;
-    for (const { key, pem, hosts, certificate } of certificates) {
-      this.summary.certificates.push(certificate);
+    for (const { key, pem, hosts, firstToExpire } of certificates) {
+      this.summary.certificates.push(firstToExpire);
       const known = this.routes.certificates.get(key);
       const free = hosts.filter(isNext);
       for (const host of free) taken.add(host);

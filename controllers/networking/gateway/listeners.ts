@@ -5,7 +5,7 @@ import type { X509Certificate } from 'node:crypto';
 import { isReferenceAllowed } from '../../../api/kinds/gateways/reference-checks.ts';
 import { names } from '../../../api/kinds/names.ts';
 import type { Gateway, ReferenceGrant } from '../../../api/kinds/resources.ts';
-import { certificateIn, namesOf } from '../ingress/certificate.ts';
+import { type CertificateChain, certificateIn, namesOf } from '../ingress/certificate.ts';
 import { proxyPorts } from '../ingress/proxy-job.ts';
 import type { Problem } from '../ingress/routes.ts';
 import type { GatewayClusterState, Route } from './cluster-state.ts';
@@ -14,11 +14,9 @@ import { covers, overlap } from './hostnames.ts';
 type Listener = Gateway['spec']['listeners'][number];
 export type Protocol = 'HTTP' | 'HTTPS' | 'TLS' | 'TCP';
 
-export interface ServedCertificate {
+export interface ServedCertificate extends CertificateChain {
   /** The `namespace/name` of the certificate's Secret. */
   key: string;
-  pem: string;
-  certificate: X509Certificate;
   hosts: readonly string[];
 }
 

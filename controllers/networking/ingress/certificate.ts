@@ -5,9 +5,16 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import type { Secret } from '../../../api/kinds/resources.ts';
-import { pemCertificate } from '../../../api/meta/certificates/certificate.ts';
+import { pemCertificate, validityOf } from '../../../api/meta/certificates/certificate.ts';
 
-export type ReadCertificate = { pem: string; certificate: X509Certificate } | { problem: string };
+export interface CertificateChain {
+  pem: string;
+  certificate: X509Certificate;
+  /** Clients reject the chain from then on, also if this is one of the issuers. */
+  firstToExpire: X509Certificate;
+}
+
+export type ReadCertificate = CertificateChain | { problem: string };
 
 const known = new WeakMap<Secret, ReadCertificate>();
 /** OpenSSL clients accept a chain of at most 100 KiB, which is 136 KiB as PEM. */
@@ -34,6 +41,9 @@ function readCertificate({ data = {} }: Secret): ReadCertificate {
     const certificates = (chain.match(pemCertificate) ?? []).map((text) => new X509Certificate(text));
     const [certificate] = certificates;
     if (!certificate) return { problem: 'has no certificate in tls.crt' };
+    const [firstToExpire = certificate] = certificates.toSorted(
+      (left, right) => validityOf(left).untilMs - validityOf(right).untilMs,
+    );
     const privateKey = createPrivateKey(key);
     if (!certificate.checkPrivateKey(privateKey))
       return { problem: 'has a private key that does not match its certificate' };
@@ -43,7 +53,7 @@ function readCertificate({ data = {} }: Secret): ReadCertificate {
         problem:
           'has a key or signature that is too weak for OpenSSL security level 2, such as RSA below 2048 bits or SHA-1',
       };
-    return { pem: `${pem.replace(/\n+/g, '\n').trim()}\n`, certificate };
+    return { pem: `${pem.replace(/\n+/g, '\n').trim()}\n`, certificate, firstToExpire };
   } catch {
     // Do not include the parser's error message, which may contain parts of the private key.
     return { problem: 'has a certificate or key that cannot be parsed (expected PEM without a passphrase)' };

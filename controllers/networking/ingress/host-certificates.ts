@@ -51,7 +51,7 @@ export class HostCertificates {
         );
         continue;
       }
-      this.#draft.summaries.get(keyOf(ingress))?.certificates.push(read.certificate);
+      this.#draft.summaries.get(keyOf(ingress))?.certificates.push(read.firstToExpire);
       if (hosts.length === 0 && this.#exhausted.has(key)) continue;
       const listed =
         hosts.length > 0 ? hosts : this.#withinLimit(ingress, secretName, namesOf(read.certificate));

@@ -134,7 +134,7 @@ export function certificateTrouble(
 ): Trouble | undefined {
   const { certificate, address = '' } = attempts.find((each) => each.certificate) ?? {};
   if (!certificate) return undefined;
-  const { names, isForName, notBeforeMs, notAfterMs, trustError } = certificate;
+  const { names, isForName, notBeforeMs, notAfterMs, issuerNotAfterMs = nowMs, trustError } = certificate;
   const found = (reason: string, text: string): Trouble => ({
     reason,
     text: `presents a TLS certificate that ${text}`,
@@ -144,6 +144,15 @@ export function certificateTrouble(
     address,
   });
   if (notAfterMs < nowMs) return found('CertificateExpired', `expired at ${timestamp(notAfterMs)}`);
+  // A client that knows another path to a root may still accept the chain.
+  if (issuerNotAfterMs < nowMs)
+    return {
+      ...found(
+        'CertificateExpired',
+        `has an issuer in its chain that expired at ${timestamp(issuerNotAfterMs)}`,
+      ),
+      isMild: !distrusts,
+    };
   if (notBeforeMs > nowMs)
     return found(
       'CertificateNotYetValid',

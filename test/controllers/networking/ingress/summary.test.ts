@@ -1,5 +1,5 @@
 /** Tests the columns that `gantry get` shows for Ingresses and Gateways. */
-import type { X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { ingressHealth } from '../../../../api/kinds/health/networking.ts';
 import type { Ingress } from '../../../../api/kinds/resources.ts';
@@ -9,6 +9,7 @@ import {
   problemsCell,
 } from '../../../../api/kinds/services/ingress-columns.ts';
 import type { KubeObject } from '../../../../api/meta/object-meta.ts';
+import { createCertificateAuthority, issueCertificate } from '../../../../api/server/access/pki.ts';
 import { decideGateway } from '../../../../controllers/networking/gateway/decide-gateway.ts';
 import { decideRoutes } from '../../../../controllers/networking/ingress/decide-routes.ts';
 import {
@@ -48,6 +49,20 @@ it('an Ingress shows how many of its Services are ready and when its certificate
     }),
   );
   expect(cellsOf(summaries.get('default/shop'))).toEqual(['1/3', until]);
+});
+
+it('an Ingress shows the expiry of an issuer in its chain, if that comes first', async () => {
+  const authority = await createCertificateAuthority();
+  const issue = (days: number) =>
+    issueCertificate(authority, { commonName: 'shop', hosts: ['shop.example'], usage: 'server', days });
+  const [leaf, issuer] = await Promise.all([issue(90), issue(2)]);
+  const data = { 'tls.crt': btoa(`${leaf.certPem}\n${issuer.certPem}`), 'tls.key': btoa(leaf.keyPem) };
+  const shop = ingress('shop', { 'shop.example/': 'web' }, { tls: [{ secretName: 'cert' }] });
+  const { summaries } = decideRoutes(
+    world([shop], { secrets: { 'default/cert': { ...secrets['default/cert'], data } } }),
+  );
+  const lastDay = new Date(new X509Certificate(issuer.certPem).validTo).toISOString().slice(0, 10);
+  expect(cellsOf(summaries.get('default/shop'))[1]).toBe(`until ${lastDay}`);
 });
 
 it('a Gateway shows the ready Services of its accepted routes and when its certificate expires', () => {
