@@ -13,7 +13,7 @@ import {
   type Problem,
   referenceTo,
 } from '../../operations/why/diagnosis.ts';
-import { tellingLine } from '../../operations/why/log-errors.ts';
+import { isSuccessfulRequest, tellingLine } from '../../operations/why/log-errors.ts';
 import type { ProblemList } from '../../operations/why/problems.ts';
 import { detailsText } from './details-text.ts';
 
@@ -49,7 +49,8 @@ function summaryLines(
   const suspicions = suspects.map(({ message }) => `Suspected: ${message}`);
   if (cause === undefined) return [health?.message ? `${state}: ${health.message}` : state, ...suspicions];
   const log = evidence.find(({ type }) => type === 'Log')?.lines ?? [];
-  const telling = tellingLine(log);
+  // Without an error, the telling line is the last one, and a request that succeeded explains nothing.
+  const telling = tellingLine(log.filter((line) => !isSuccessfulRequest(line)));
   return [
     state,
     `${health?.state === 'Healthy' ? 'Warning' : 'Cause'}: ${cause}`,

@@ -22,6 +22,9 @@ export const isError = (line: string): boolean =>
     words.test(line),
   );
 
+export const isSuccessfulRequest = (line: string): boolean =>
+  /\b(GET|POST|PUT|PATCH|DELETE|HEAD) \S+( HTTP\S+)? [23]\d\d\b/.test(line);
+
 export const isLookupError = (text: string): boolean => lookupError.test(text);
 export const isNetworkError = (text: string): boolean => lookupError.test(text) || connectError.test(text);
 

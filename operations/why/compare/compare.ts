@@ -29,6 +29,7 @@ import {
   neighborsOf,
 } from './neighbors.ts';
 import { isSubstantial } from './onset.ts';
+import { preemptionDifferences, readPreemptions } from './preemptions.ts';
 import { changeClause, type Histories, lastDayOf, readDeleted, readHistories } from './recent-changes.ts';
 import { replicaDifferences, replicaLines, successorDifferences } from './replicas.ts';
 import { serverDifferences } from './servers.ts';
@@ -144,8 +145,9 @@ async function explain(
     ...labelled.map(idOf),
   ]);
   const histories = lastDayOf(recorded, investigation.scope.clock.now());
-  const [logs, former = noFormerTasks, ...metadata] = await Promise.all([
+  const [logs, preemptions = [], former = noFormerTasks, ...metadata] = await Promise.all([
     arrivedLogs(investigation),
+    investigation.optional('the events', readPreemptions(failure, investigation)),
     investigation.optional(
       'the earlier tasks',
       readFormerTasks({ namespace, onsetMs, histories }, investigation),
@@ -169,6 +171,7 @@ async function explain(
       cause.isSymptom || measured || /OOMKilled|Full|Evicted|CPU|Degraded/.test(cause.reason);
     return [
       ...changeDifferences(inquiry),
+      ...preemptionDifferences(preemptions, inquiry),
       ...limitRangeDifferences(inquiry),
       ...metadataDifferences(
         metadata.flatMap((each) => each ?? []),

@@ -1,6 +1,7 @@
 /** Tests what `gantry why` finds by comparing replicas with each other, and the present with the past. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { Node, Service } from '../../../../api/kinds/resources.ts';
+import { Job, Node, Service, Task } from '../../../../api/kinds/resources.ts';
+import { ownerReference, timestamp } from '../../../../api/meta/object-meta.ts';
 import { job, ScriptedShop, secret, usesDatabase } from '../scripted-shop.ts';
 
 let shop: ScriptedShop;
@@ -340,4 +341,33 @@ test("no new selector is advised for a Service that selects by a program's role"
   const { cause, remedies } = JSON.parse(await shop.gantry('why service/db -o json'));
   expect(cause).toContain('sets the label role');
   expect(JSON.stringify(remedies)).not.toContain('patch');
+});
+
+test('a task that waits for a node is traced to the job that preempted its predecessor', async () => {
+  const { client } = shop.cluster;
+  const namespace = 'default';
+  const message = 'preempted by default/worker-0-4 on node n1';
+  await client.commit({
+    mode: 'AllOrNothing',
+    binds: [],
+    evictions: [{ namespace, name: 'web-0-3', reason: 'Preempted', message }],
+  });
+  await shop.stop('web');
+  const owner = await client.get(Job, { namespace, name: 'web' });
+  await client.create(Task, {
+    metadata: { namespace, name: 'web-0-9', ownerReferences: [ownerReference(owner)] },
+    spec: { ...owner.spec.template.spec, job: 'web' },
+  });
+  await shop.report(Task, 'web-0-9', {
+    pending: {
+      reason: 'Unschedulable',
+      message: '1 insufficient cpu',
+      since: timestamp(shop.cluster.clock.now()),
+    },
+  });
+  await shop.pass(60);
+  expect(JSON.parse(await shop.gantry('why task/web-0-9 -o json'))).toMatchObject({
+    cause: expect.stringContaining('job/worker, which has a higher priority, preempted task web-0-3'),
+    origin: { name: 'worker' },
+  });
 });
