@@ -11,7 +11,7 @@ until has_room; do
   sleep 1
 done
 rm -f /tmp/volume-full
-# A power cut can leave zeros in place of a write that was never acknowledged. Valkey drops half a command, but not those.
+# A power cut can leave zeros in place of a write that was never acknowledged, and Valkey refuses to load those.
 for log in /data/appendonlydir/*.incr.aof; do
   while [ -f "$log" ]; do
     zeros=$(tail -c 65536 "$log" | od -An -v -tu1 | awk '{ for (i = 1; i <= NF; i++) n = $i ? 0 : n + 1 } END { print n + 0 }')
