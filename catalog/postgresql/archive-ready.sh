@@ -7,9 +7,11 @@ problem_of() { cat "/scratch/$1.problem" 2>/dev/null; }
 logs="see 'gantry logs job/${APPLICATION%% *}-archive ${APPLICATION#* }'"
 
 is_full=$([ "$(free_bytes .)" -ge $segment_bytes ] || echo yes)
+# The server can send a warning with its answer, such as one about a changed collation.
+errors=/scratch/ready.log
 slot=$(ask_primary -c "select pg_current_wal_lsn() - restart_lsn < 128e6, system_identifier
-  from pg_replication_slots, pg_control_system() where slot_name = 'archive' and active and wal_status != 'lost'" 2>&1) ||
-  unready "the archiver cannot reach the primary: $slot"
+  from pg_replication_slots, pg_control_system() where slot_name = 'archive' and active and wal_status != 'lost'" 2>$errors) ||
+  unready "the archiver cannot reach the primary: $(cat $errors)"
 [ -n "$slot" ] || [ -z "$is_full" ] || unready "the archive is full, and receives no write-ahead log; $(advise_growth)"
 [ -n "$slot" ] || unready "the archiver does not receive the write-ahead log: $(problem_of stream)"
 newest=$(bases current | tail -n 1)

@@ -89,6 +89,12 @@ describe("PostgreSQL's archive", {
     },
   );
 
+  scenario('stays ready while the primary sends a warning to each new connection', async (box) => {
+    await box.sql("update pg_database set datcollversion = '1.0' where datname = 'postgres'");
+    expect(await box.sh('psql -U postgres -c "" 2>&1')).toContain('WARNING');
+    expect(await box.probe()).toBe('');
+  });
+
   scenario('can be restored while it is full, and continues once it has grown', async (box) => {
     await box.killArchiver();
     await box.sh('sh /scripts/archive-compress.sh');
