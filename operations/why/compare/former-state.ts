@@ -11,7 +11,7 @@ import { idKey, idOf } from '../diagnosis.ts';
 import type { Investigation } from '../investigation.ts';
 import { type Kind, typeOf } from '../object-graph.ts';
 import { type MetadataChange, metadataFields } from './metadata.ts';
-import { indirectMs } from './onset.ts';
+import { type FormerTasks, indirectMs } from './onset.ts';
 import type { Histories } from './recent-changes.ts';
 
 /** Controllers write an object's status after a user's change, so that change is a few versions back. */
@@ -32,9 +32,6 @@ async function listBefore(
     throw error;
   }
 }
-
-/** The tasks that were ready before the first, and before the last, of the changes and stops that led up to the failure. */
-export type FormerTasks = Record<'first' | 'last', readonly Task[]>;
 
 export const noFormerTasks: FormerTasks = { first: [], last: [] };
 

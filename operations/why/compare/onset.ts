@@ -22,7 +22,6 @@ import { mentions } from '../log-errors.ts';
 import type { Failure } from '../methods/method.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import { deletionsOf } from './counterfactual.ts';
-import type { FormerTasks } from './former-state.ts';
 import type { Histories, RecentChange } from './recent-changes.ts';
 
 /** A program that works for longer than this after a change has not failed because of it, as far as timing can tell. */
@@ -50,6 +49,9 @@ const decidingFields: [reason: RegExp, fields: RegExp][] = [
 ];
 /** Any part of a release can cause these failures. It merely exposes others, such as a lack of nodes. */
 const templateFailures = /OOMKilled|ContainerCannotRun|CreateContainer|NotFound|PortInUse/;
+
+/** The tasks that were ready before the first, and before the last, of the changes and stops that led up to the failure. */
+export type FormerTasks = Record<'first' | 'last', readonly Task[]>;
 
 export interface Inquiry {
   failure: Failure;
