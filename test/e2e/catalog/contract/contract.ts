@@ -17,12 +17,8 @@ const timeout = 1_200_000;
 /** Registers a test that ends with the checks of the contract. */
 export type Step = (name: string, body: (rig: Rig) => Promise<unknown>) => void;
 
-/** `ownSteps` registers the steps that only this template has. They run before the data is restored. */
-export function operatingContract<Backup>(
-  adapter: TemplateAdapter<Backup>,
-  ownSteps?: (step: Step) => void,
-): void {
-  const { template, client } = adapter;
+/** Starts the application for the enclosing suite. Returns the function that registers its steps. */
+export function contractSteps(adapter: TemplateAdapter, onStart: (rig: Rig) => void = () => {}): Step {
   let rig: Rig;
   let hasFailed = false;
 
@@ -35,11 +31,12 @@ export function operatingContract<Backup>(
 
   beforeAll(async () => {
     rig = new Rig(await catalogMachines(adapter.nodes), adapter);
+    onStart(rig);
     await explained(rig.start().then(() => rig.untilRecovered()));
   }, timeout);
   afterAll(() => rig.remove());
 
-  const step: Step = (name, body) =>
+  return (name, body) =>
     it(name, { timeout }, async () => {
       if (hasFailed)
         await rig.untilState(
@@ -49,6 +46,16 @@ export function operatingContract<Backup>(
       rig.beginStep(name);
       await explained(body(rig).then(() => rig.expectContract()));
     });
+}
+
+/** `ownSteps` registers the steps that only this template has. They run before the data is restored. */
+export function operatingContract<Backup>(
+  adapter: TemplateAdapter<Backup>,
+  ownSteps?: (step: Step) => void,
+): void {
+  const { template, client } = adapter;
+  let rig: Rig;
+  const step = contractSteps(adapter, (started) => (rig = started));
 
   const mainTask = async (): Promise<string> => (await adapter.mainTask?.(rig)) ?? 'db-0';
 
