@@ -106,7 +106,8 @@ it('a write through one server is readable through the others, even while one is
     'scheduler',
   ]);
   await first.kill();
-  await write(second, 'two');
+  // If etcd's leader was on that server, the others refuse writes until they have elected a new one.
+  await eventuallyPasses(() => write(second, 'two'));
   // The local server is down, so the client falls back to the other servers in its kubeconfig.
   expect(await read(first, 'two')).toBe('configmap/two');
   await eventuallyPasses(async () => expect(await status(second)).toMatch(/^API server s1 +NOT WORKING/m));

@@ -131,7 +131,11 @@ test.each(fixable)('the suggested command is accepted for $mistake', ({ ask, fix
   followAdvice(ask, fix),
 );
 
-test.each([...fixable.map(({ ask }) => ask), ...outages.map(({ name }) => `job/${name}-web`), 'pvc/small'])(
+// The probes through a broken Ingress were failed requests of its job, which only a request that succeeds clears.
+const isIngress = (ask: string): number => Number(ask.startsWith('ingress/'));
+const repaired = fixable.map(({ ask }) => ask).sort((left, right) => isIngress(right) - isIngress(left));
+
+test.each([...repaired, ...outages.map(({ name }) => `job/${name}-web`), 'pvc/small'])(
   '%s then recovers',
   untilHealthy,
 );
