@@ -246,9 +246,7 @@ function settingChanges(task: Task, { histories }: Inquiry): RecentChange[] {
 /** Returns whether the task cannot even start, although an earlier one became ready with the same settings. */
 function predecessorWorked({ timeMs }: RecentChange, task: Task, { former, graph }: Inquiry): boolean {
   const isPredecessor = ({ metadata, spec }: Task): boolean =>
-    spec.job === task.spec.job &&
-    metadata.uid !== task.metadata.uid &&
-    !graph.list(Task, task).some((each) => each.metadata.uid === metadata.uid);
+    spec.job === task.spec.job && !graph.list(Task, task).some((each) => each.metadata.uid === metadata.uid);
   return (
     !isServing(task) &&
     [...former.first, ...former.last].some((each) => createdMs(each) >= timeMs && isPredecessor(each))
