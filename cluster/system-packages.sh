@@ -15,6 +15,7 @@
 #   wireguard  wg and wireguard-go, for the encrypted network between nodes
 #   port-filter  nftables, for a server without containers
 #   storage  Ceph, for `gantry storage enable`
+#   vm    QEMU, virtiofsd and a guest kernel, for the runtime handler gantry-vm
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
 #         and systemd), an image registry, curl, rclone, a browser, a Java runtime, an ACME server, gVisor,
 #         an NFS server, a C compiler, Prometheus, Patroni, Slurm
@@ -42,13 +43,14 @@ installed() {
       done
       return 1
       ;;
+    lib/*) [ -x "/usr/libexec/${1#lib/}" ] || [ -x "/usr/$1" ] || [ -x "/usr/lib/qemu/${1#lib/}" ] ;;
     # For a package that has no program of its own.
     deb/*) [ "$(dpkg-query -W -f '${db:Status-Status}' "${1#deb/}" 2>/dev/null)" = installed ] ;;
     *) command -v "$1" >/dev/null 2>&1 ;;
   esac
 }
 
-programs="" packages="" services=""
+programs="" packages="" services="" wants_kernel=""
 need() { # need PROGRAM PACKAGE [SERVICES that the package starts]
   if [ -n "$list" ]; then
     echo "$1 $2"
@@ -134,6 +136,13 @@ for set in "$@"; do
       need ceph-osd ceph-osd
       need ceph-fuse ceph-fuse
       ;;
+    vm)
+      need qemu-system-x86_64 qemu-system-x86
+      need modprobe kmod
+      # Before QEMU 8, its own package has virtiofsd. The program is not on the PATH, so it is not listed.
+      [ -n "$list" ] || grep -qsE '^VERSION_CODENAME=(bookworm|jammy)$' /etc/os-release || need lib/virtiofsd virtiofsd
+      wants_kernel=1
+      ;;
     test)
       need kubectl kubernetes-client
       need age age
@@ -187,10 +196,40 @@ for set in "$@"; do
       need deb/libopenmpi-dev libopenmpi-dev
       for program in debootstrap make flex bison bc; do need "$program" "$program"; done
       ;;
-    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, gateway, rootless, cri, etcd, wireguard, storage, build, registry, git, test, release-test)" >&2; exit 2 ;;
+    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, gateway, rootless, cri, etcd, wireguard, storage, vm, build, registry, git, test, release-test)" >&2; exit 2 ;;
   esac
 done
-[ -n "$packages" ] || exit 0
+
+# Unpacks Debian's current cloud kernel for virtual machines. Installing it would change what this machine boots. Other
+# systems have no such package, and their guests boot the machine's own kernel. Keep the directory in step with
+# nodeagent/runtime/oci/runtimes/vm/installation.ts.
+unpack_guest_kernel() {
+  if [ -z "$wants_kernel" ] || [ -n "$list" ] || [ "$(id -u)" != 0 ]; then return 0; fi
+  directory=/usr/local/lib/gantry-guest-kernel
+  package=$(LC_ALL=C apt-cache depends linux-image-cloud-amd64 2>/dev/null | awk '/Depends: linux-image/ { print $2; exit }')
+  version=${package#linux-image-}
+  if [ -z "$package" ] || [ -e "$directory/boot/vmlinuz-$version" ]; then return 0; fi
+  echo "gantry: unpacking $package for virtual machines" >&2
+  mkdir -p "${directory%/*}"
+  draft=$(mktemp -d "$directory.XXXXXX")
+  (
+    cd "$draft" && apt-get download -qq -o APT::Sandbox::User=root "$package" && dpkg-deb --extract ./*.deb . && rm ./*.deb &&
+      { [ -d lib ] || ln -s usr/lib lib; } && depmod --basedir . "$version" && chmod 755 .
+  ) || {
+    rm -rf "$draft"
+    echo "gantry: could not unpack $package; run 'apt-get update' and try again" >&2
+    # An earlier kernel still works.
+    [ -d "$directory" ] || exit 1
+    return 0
+  }
+  rm -rf "$directory"
+  mv "$draft" "$directory"
+}
+
+if [ -z "$packages" ]; then
+  unpack_guest_kernel
+  exit 0
+fi
 
 if ! command -v apt-get >/dev/null 2>&1; then
   echo "gantry: missing programs:$programs" >&2
@@ -255,3 +294,4 @@ if [ -z "$masked" ]; then
     { update-rc.d "$service" disable && invoke-rc.d "$service" stop; } >"$log" 2>&1 || tail -n 5 "$log" >&2
   done
 fi
+unpack_guest_kernel

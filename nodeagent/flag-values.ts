@@ -6,6 +6,7 @@
 import type { Taint } from '../api/kinds/nodes/node.ts';
 import { rateProblem } from '../api/kinds/tasks/bandwidth.ts';
 import { dottedSysctl, sysctlNamespace } from '../api/kinds/tasks/sysctls.ts';
+import { isVirtualMachine, vmHandler } from '../api/kinds/tasks/virtual-machine.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import { dnsLabelError, dnsSubdomainError, labelValueError, qualifiedNameError } from '../api/meta/names.ts';
 import { canonicalQuantity, isQuantity, wholeUnits } from '../api/meta/quantity.ts';
@@ -13,6 +14,7 @@ import { durationError, durationMs } from '../lib/duration.ts';
 import { canonicalAddress, familyOf, parseRanges, rangeText } from '../lib/ip-address.ts';
 import { type ArchiveLocation, parseArchiveLocation } from './logs/archive/open-archive.ts';
 import { otlpUrl } from './logs/archive/otlp-export.ts';
+import { unpackedKernel } from './runtime/oci/runtimes/vm/installation.ts';
 import type { RuntimeHandler } from './runtime/runtime.ts';
 import { type AllowedPath, parseAllowedPaths } from './volumes/host-path.ts';
 
@@ -42,11 +44,12 @@ export function sysctlPatterns(given: string, name: string): string[] {
 
 export function runtimeHandlers(given: string, name: string): RuntimeHandler[] {
   return list(given).map((entry) => {
+    if (isVirtualMachine(entry)) return { name: entry, path: unpackedKernel };
     const [, handler = '', path = ''] = /^([^=]*)=(\/.+)$/.exec(entry) ?? [];
     if (!dnsLabelError(handler)) return { name: handler, path };
     throw invalidFlag(
       name,
-      `must list entries such as youki=/usr/local/bin/youki, not ${JSON.stringify(entry)}`,
+      `must list entries such as ${vmHandler} or youki=/usr/local/bin/youki, not ${JSON.stringify(entry)}`,
     );
   });
 }

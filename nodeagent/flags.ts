@@ -71,7 +71,7 @@ const rows = {
     '--runtime-handlers <name=/path,…>',
     read.runtimeHandlers,
     '',
-    'additional OCI runtimes that a RuntimeClass can select with the oci driver; runc, runsc and crun are detected',
+    'additional OCI runtimes that a RuntimeClass can select with the oci driver; runc, runsc and crun are detected, and gantry-vm needs no path',
   ),
   criEndpoint: optional(
     '--cri-endpoint <unix:///path>',

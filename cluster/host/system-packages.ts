@@ -1,11 +1,18 @@
 /** Installs the system packages that a node or an etcd member needs. */
 import { join } from 'node:path';
 import { execa } from 'execa';
+import { isVirtualMachine } from '../../api/kinds/tasks/virtual-machine.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { packageRoot } from './package-root.ts';
 
 /** The install script of this Gantry installation. */
 export const packagesScript = join(packageRoot, 'cluster/system-packages.sh');
+
+/** Returns the package sets that the values of `--agent-flag` call for. */
+export function packagesOfAgentFlags(flags: readonly string[] = []): string[] {
+  const handlers = flags.flatMap((flag) => /^-*runtime-handlers=(.*)/.exec(flag)?.[1]?.split(',') ?? []);
+  return handlers.some((entry) => isVirtualMachine(entry.split('=')[0]?.trim())) ? ['vm'] : [];
+}
 
 /**
  * Installs the named package sets by running `script` (cluster/system-packages.sh). Returns whether it had to

@@ -19,6 +19,7 @@ import {
 } from '../component.ts';
 import { agentPort } from '../default-ports.ts';
 import { memberArgs } from '../etcd/store-member.ts';
+import { packagesOfAgentFlags } from '../host/system-packages.ts';
 import type { ControlPlanePlan } from '../plan.ts';
 import { meshFiles } from '../wireguard/own-peer.ts';
 import { rangesOf } from './cluster-ranges.ts';
@@ -68,7 +69,7 @@ export function packagesOf(machine: MachineRecord): string[] {
   const { agent, server } = machine;
   const hasContainers = agent !== undefined && agent.driver !== 'unconfined';
   return [
-    ...(hasContainers ? ['node'] : []),
+    ...(hasContainers ? ['node', ...packagesOfAgentFlags(agent.flags)] : []),
     ...(server?.member ? ['etcd'] : []),
     ...(!hasContainers && filtersEtcd(machine) ? ['port-filter'] : []),
     ...(meshOf(machine) ? ['wireguard'] : []),

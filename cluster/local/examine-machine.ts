@@ -4,7 +4,7 @@
  */
 
 import { ApiError } from '../../api/meta/api-error.ts';
-import { installPackages, packagesScript } from '../host/system-packages.ts';
+import { installPackages, packagesOfAgentFlags, packagesScript } from '../host/system-packages.ts';
 import type { ClusterRecord } from './cluster-home.ts';
 import { networkNamespacesProblem } from './network.ts';
 import { gatewayProblem } from './outbound/gateway.ts';
@@ -31,6 +31,7 @@ export async function examineMachine(options: UpOptions, known: ClusterRecord | 
     ...(wantsContainers ? ['local-node'] : []),
     ...(wantsContainers && offline === false ? ['gateway'] : []),
     ...(wantsContainers && options.driver === 'cri' ? ['cri'] : []),
+    ...(wantsContainers ? packagesOfAgentFlags(options.agentFlag ?? known?.agentFlags) : []),
     ...(options.etcd ? ['etcd'] : []),
   ]);
   if (!hasNodes) return { ...plainProcesses, warnings: [] };

@@ -18,7 +18,8 @@ const locks = new WeakMap<TaskRecord, InFlightLimit>();
 export const ipcHook: StartHook = async ({ driver, node, record, spec }) => {
   const { containers, initContainers = [], hostIPC } = record.task.spec;
   // A task with one container, the usual case, starts faster without these mounts.
-  if (driver !== 'oci' || hostIPC || containers.length + initContainers.length === 1) return undefined;
+  if (driver !== 'oci' || hostIPC || spec.machine || containers.length + initContainers.length === 1)
+    return undefined;
   const directory = join(taskDirectory(node, record.uid), 'ipc');
   const source = join(directory, 'shm');
   const lock = locks.get(record) ?? new InFlightLimit(1);

@@ -7,7 +7,7 @@ import { isKubernetesPod } from '../../api/kinds/pods/pod-owner.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import type { StartHook } from './hook.ts';
 
-export const runtimeHandlerHook: StartHook = async ({ node, record, container, spec }) => {
+export const runtimeHandlerHook: StartHook = async ({ node, record, container, spec, onEvent }) => {
   const { runtimeClassName, runtimeHandler: name } = record.task.spec;
   if (!runtimeClassName) return undefined;
   const handler = node.runtimeHandlers?.find((one) => one.name === name);
@@ -17,6 +17,9 @@ export const runtimeHandlerHook: StartHook = async ({ node, record, container, s
     return { reason: 'RuntimeHandlerNotFound', message, isFinal: !isKubernetesPod(record.task) };
   }
   spec.handler = handler;
-  const message = runtimeTypeOf(name).containerProblem?.(record.task.spec, container, spec);
+  const type = runtimeTypeOf(name);
+  const warning = await type.nodeWarning?.(handler);
+  if (warning) onEvent('Warning', 'RuntimeDegraded', warning);
+  const message = type.containerProblem?.(record.task.spec, container, spec);
   return message === undefined ? undefined : { reason: 'CreateContainerConfigError', message };
 };

@@ -30,6 +30,7 @@ import { ipcHook } from './ipc.ts';
 import { keptFilesHook } from './kept-files.ts';
 import { limitsHook } from './limits.ts';
 import { logHook } from './logs.ts';
+import { machineHook } from './machine.ts';
 import { launcherHook, membersHook } from './members.ts';
 import { mountPointsHook } from './mount-points.ts';
 import { namesHook } from './names.ts';
@@ -63,6 +64,7 @@ export const startHooks: readonly StartHook[] = [
   portsHook,
   devicesHook,
   runtimeHandlerHook,
+  machineHook,
   prepareVolumesHook,
   imageHook,
   processHook,

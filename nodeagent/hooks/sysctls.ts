@@ -1,6 +1,6 @@
 /**
  * Checks and sets a task's sysctls. The agent sets those of the network namespace, which it creates. The
- * container runtime sets those of the IPC namespace.
+ * container runtime sets those of the IPC namespace, and all of a virtual machine.
  */
 import { dottedSysctl, isSafeSysctl, sysctlFile, sysctlNamespace } from '../../api/kinds/tasks/sysctls.ts';
 import { runsContainers } from '../node/node-facts.ts';
@@ -39,7 +39,7 @@ export const sysctlsHook: StartHook = async ({ record, spec }) => {
   const { networkNamespace, userRange } = spec;
   for (const { name: given = '', value = '' } of record.task.spec.securityContext?.sysctls ?? []) {
     const name = dottedSysctl(given);
-    if (sysctlNamespace(name) === 'ipc') spec.ipcSysctls = { ...spec.ipcSysctls, [name]: value };
+    if (spec.machine || sysctlNamespace(name) === 'ipc') spec.sysctls = { ...spec.sysctls, [name]: value };
     else if (networkNamespace) {
       const input = `${name === 'net.ipv4.ping_group_range' ? hostGroupRange(value, userRange) : value}\n`;
       const command = [`--net=${networkNamespace.path}`, 'tee', sysctlFile(name)];

@@ -5,13 +5,16 @@
 
 import { fileWithHighOwner } from '../images/file-owners.ts';
 import { highestId } from '../rootless.ts';
+import { userRangeSize } from '../runtime/oci/id-mapping.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
-import { userRangeOf, usesUserNamespace } from '../task/user-range.ts';
+import type { UserRange } from '../runtime/runtime.ts';
+import { machineUsesUserNamespace, userRangeOf, usesUserNamespace } from '../task/user-range.ts';
 import type { Postponement, Start, StartHook } from './hook.ts';
 
 export const usersHook: StartHook = async (start) => {
   const { node, record, container, root, spec, tasks } = start;
-  // A sandbox (gVisor) has its own user IDs, so it needs no user namespace.
+  if (spec.machine) return mapMachineUsers(start, spec.machine.users);
+  // gVisor has its own user IDs, so it needs no user namespace.
   if (runtimeTypeOf(spec.handler?.name).hasOwnKernel) return undefined;
   if (node.isRootless) return checkRootless(start);
   const problem = node.userNamespaces?.problem;
@@ -36,6 +39,38 @@ export const usersHook: StartHook = async (start) => {
     ? refused(problem ?? "the node agent's --driver does not support user namespaces")
     : undefined;
 };
+
+/**
+ * One virtiofsd serves all containers of a virtual machine, so either all of them have the user namespace or none. The
+ * decision depends only on the task's spec, because the images of later containers may not be on the node yet.
+ */
+async function mapMachineUsers(start: Start, users: UserRange): Promise<Postponement | undefined> {
+  const { node, record, spec } = start;
+  const problem = node.userNamespaces
+    ? node.userNamespaces.problem
+    : 'its driver does not support user namespaces';
+  if (!machineUsesUserNamespace(record.task.spec)) return undefined;
+  if (problem !== undefined) return record.task.spec.hostUsers === false ? refused(problem) : undefined;
+  const { uid = 0, gid = 0 } = spec.user ?? {};
+  const path = await highOwnerPath(start);
+  if (path === undefined && Math.max(uid, gid) < userRangeSize) {
+    spec.userRange = users;
+    return undefined;
+  }
+  const subject = path === undefined ? 'its user or group' : `the owner of ${path} in its image`;
+  return {
+    reason: 'CreateContainerConfigError',
+    message: `the container cannot run in the virtual machine's user namespace, because ${subject} has an ID above 65535; set hostUsers: true`,
+  };
+}
+
+/** Returns a file in the container's images whose owner a user namespace cannot map. */
+async function highOwnerPath({ node, record, container, root }: Start): Promise<string | undefined> {
+  const ofVolumes = (container.volumeMounts ?? []).flatMap(({ name }) => record.volumeImages?.[name] ?? []);
+  const digests = [...(root.from === 'image' ? [root.digest] : []), ...ofVolumes];
+  const paths = await Promise.all(digests.map((digest) => fileWithHighOwner(node.imageDirectory, digest)));
+  return paths.find(Boolean);
+}
 
 /** All containers of a rootless node run in the agent's user namespace, and have only its IDs. */
 function checkRootless({ node, record, root, spec, onEvent }: Start): Postponement | undefined {
@@ -62,11 +97,9 @@ function checkRootless({ node, record, root, spec, onEvent }: Start): Postponeme
  * Reports whether the container should get a user namespace, given the owners of its images' files. In such a
  * namespace, even root cannot change or delete a file whose owner is outside the task's range.
  */
-async function suitsImage({ node, record, container, root, onEvent }: Start): Promise<boolean> {
-  const ofVolumes = (container.volumeMounts ?? []).flatMap(({ name }) => record.volumeImages?.[name] ?? []);
-  const digests = [...(root.from === 'image' ? [root.digest] : []), ...ofVolumes];
-  const paths = await Promise.all(digests.map((digest) => fileWithHighOwner(node.imageDirectory, digest)));
-  const path = paths.find(Boolean);
+async function suitsImage(start: Start): Promise<boolean> {
+  const { record, container, onEvent } = start;
+  const path = await highOwnerPath(start);
   if (path === undefined) return true;
   const isRequired = record.task.spec.hostUsers === false;
   const cause = `an image of container ${container.name} has files with a user or group ID above 65535, such as ${path}`;

@@ -5,12 +5,13 @@
  * Invariant: the agent itself opens no connection and no file that a task controls, and a prober ends within seconds,
  * also if the agent dies.
  */
-import { isGvisor, usesNetstack } from '../../api/kinds/tasks/gvisor.ts';
+
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type NetworkProbe, parseProbes, probeLimits } from '../../api/meta/streams/network-probes.ts';
 import { endOf, type HttpServer, queryOf } from '../../client/transport/http-server.ts';
 import { nameFiles } from '../hooks/names.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
+import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { tryStartCommand } from '../start-command.ts';
 import {
   type ContainerRecord,
@@ -65,7 +66,9 @@ export class ProbeRequests {
     const refuse = (reason: string): never => {
       throw new ApiError('Conflict', `task ${metadata.name} ${reason}`);
     };
-    if (usesNetstack(runtimeHandler)) refuse("uses gVisor's network stack, which the node cannot enter");
+    const runtime = runtimeTypeOf(runtimeHandler);
+    if (runtime.hasOwnNetworkStack?.(runtimeHandler))
+      refuse("uses its sandbox's network stack, which the node cannot enter");
     if (!hostNetwork && record.address === undefined) refuse('has no network yet');
     // On the host network, only the user of a running process tells what the node's packet filter allows the task.
     if (hostNetwork && life.state !== 'running') refuse('uses the host network, and is not running');
@@ -82,8 +85,8 @@ export class ProbeRequests {
     return {
       probes,
       hostNetwork,
-      // Under gVisor, the recorded process is one of the node.
-      pid: life.state === 'running' && !isGvisor(runtimeHandler) ? life.pid : undefined,
+      // For a sandbox, the recorded process is one of the node.
+      pid: life.state === 'running' && !runtime.hasOwnKernel ? life.pid : undefined,
       files: hasOwnFiles ? undefined : { hosts, resolvConf },
     };
   }

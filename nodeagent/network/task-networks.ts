@@ -388,7 +388,7 @@ const addressesOf = ({ address, secondAddress }: Addresses): Addresses => ({
  * - Duplicate address detection is off, because it takes a second.
  * - Router advertisements are ignored, because any task could forge them.
  */
-function namespaceSysctls(families: readonly Family[]): string[] {
+export function namespaceSysctls(families: readonly Family[]): string[] {
   const ipv6 = families.includes(6)
     ? ['addr_gen_mode=1', 'accept_dad=0', 'accept_ra=0', 'autoconf=0']
     : ['disable_ipv6=1'];

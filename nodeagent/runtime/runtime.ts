@@ -6,6 +6,7 @@
  * `create` and `start` is safe to repeat. A container ID (cid) is never reused.
  */
 import type { Ulimit } from '../../api/kinds/tasks/container-settings.ts';
+import type { MachineSize } from '../../api/kinds/tasks/virtual-machine.ts';
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { BoundedOutcome } from '../bounded-command.ts';
 import type { ContainerEdits } from '../cpus-and-devices/cdi-spec.ts';
@@ -22,6 +23,8 @@ export interface ContainerSpec {
   cgroupPath: string;
   /** The OCI runtime of the task's RuntimeClass. Only nodes with the `oci` driver have handlers. */
   handler?: RuntimeHandler;
+  /** The task's virtual machine, if the handler boots one. Its hypervisor runs as one of `users`. */
+  machine?: MachineSize & { users: UserRange };
   logPath: string;
   hostname: string;
   args: string[];
@@ -70,8 +73,8 @@ export interface ContainerSpec {
    * `oci` driver creates one for the container. A container engine uses that of the task's sandbox.
    */
   ipcNamespace?: { path: string; users?: string };
-  /** The kernel parameters to set in the container's IPC namespace, by name. */
-  ipcSysctls?: Record<string, string>;
+  /** The kernel parameters that the runtime sets: those of the IPC namespace, and in a virtual machine all. */
+  sysctls?: Record<string, string>;
   /** The container's privileges. Defaults to those of a container without a securityContext. */
   security?: ContainerSecurity;
   /** The ID range of the container's user namespace. If unset, it uses the host's user namespace. */
@@ -87,7 +90,7 @@ export interface ContainerSpec {
   deviceEdits?: ContainerEdits[];
 }
 
-/** An OCI runtime that a RuntimeClass can select, with the absolute path of its program. */
+/** An OCI runtime that a RuntimeClass can select, with the absolute path of its program or of its guests' kernel. */
 export interface RuntimeHandler {
   name: string;
   path: string;
@@ -98,6 +101,8 @@ export interface BindMount {
   source: string;
   destination: string;
   readOnly: boolean;
+  /** Whether another container of the task may write to this read-only mount's volume. */
+  hasWriter?: boolean;
   /** Whether `readOnly` also applies to the mounts below the source. */
   recursiveReadOnly?: boolean;
   /** Whether to forbid running programs from the mount. Only the `oci` driver applies it. */

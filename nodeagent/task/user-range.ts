@@ -107,6 +107,26 @@ export function usesUserNamespace(
   );
 }
 
+/**
+ * Reports whether a task's virtual machine should run in a user namespace. Privileges inside the guest do not matter,
+ * but virtiofsd must be able to reach the task's volumes, and to give files to its users.
+ */
+export function machineUsesUserNamespace(spec: TaskSpec): boolean {
+  const { hostUsers, containers, initContainers = [], volumes = [], securityContext: common = {} } = spec;
+  if (hostUsers !== undefined) return !hostUsers;
+  const ids = [
+    common,
+    ...[...initContainers, ...containers].map(({ securityContext = {} }) => securityContext),
+  ]
+    .flatMap(({ runAsUser = 0, runAsGroup = 0 }) => [runAsUser, runAsGroup])
+    .concat(common.fsGroup ?? [], common.supplementalGroups ?? []);
+  return ids.every((id) => id < rangeSize) && !volumes.some((volume) => isNodeMount(volume, spec));
+}
+
+function isNodeMount(volume: Volume, spec: UserNamespaceSpec): boolean {
+  return findPlugin(volume)?.plugin.needsHostUsers(volume, spec) ?? false;
+}
+
 /** Reports whether the container asks for access to the node that would not work in a user namespace. */
 function needsHostUsers(
   spec: UserNamespaceSpec,
@@ -114,11 +134,10 @@ function needsHostUsers(
 ): boolean {
   const { hostPID, hostIPC, hostNetwork = true, volumes = [], securityContext: common } = spec;
   if (hostPID || hostIPC) return true;
-  const isNodeMount = (volume: Volume): boolean =>
-    findPlugin(volume)?.plugin.needsHostUsers(volume, spec) ?? false;
   const usesNodeMounts = volumeMounts.some(
     ({ name, mountPropagation = 'None' }) =>
-      mountPropagation !== 'None' || volumes.some((volume) => volume.name === name && isNodeMount(volume)),
+      mountPropagation !== 'None' ||
+      volumes.some((volume) => volume.name === name && isNodeMount(volume, spec)),
   );
   const added = (securityContext?.capabilities?.add ?? []).map(capabilityName);
   return (

@@ -98,12 +98,20 @@ export class TaskVolumes {
         ...source,
         destination: mount.mountPath,
         readOnly: mount.readOnly || readOnly === true,
+        ...(mount.readOnly && !readOnly && this.#hasWriter(mount.name) ? { hasWriter: true } : {}),
         ...(propagation ? { propagation } : {}),
         ...(recursionOf(mount) ? { recursiveReadOnly: true } : {}),
       });
     }
     // Sort by path, so that nested mounts come after their parents.
     return bound.sort((a, b) => (a.destination < b.destination ? -1 : 1));
+  }
+
+  #hasWriter(volume: string): boolean {
+    const { containers, initContainers = [] } = this.#record.task.spec;
+    return [...initContainers, ...containers].some(({ volumeMounts = [] }) =>
+      volumeMounts.some(({ name, readOnly }) => name === volume && !readOnly),
+    );
   }
 
   /** Removes the bind mounts of a deleted container. */

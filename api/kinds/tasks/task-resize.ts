@@ -6,10 +6,12 @@
  *    resize ─▶ fits: allocated, PodResizeInProgress ─▶ agent applies it ─▶ condition cleared, surplus released
  *           └─▶ does not fit: PodResizePending (Deferred | Infeasible); the task keeps its old resources
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import { diskBandwidth, networkBandwidth } from './bandwidth.ts';
+import { sandboxOf } from './sandboxes.ts';
 import type { Container } from './task-container.ts';
 import { qosClass } from './task-qos.ts';
 import type { Task, TaskSpec, TaskStatus } from './task-schema.ts';
@@ -64,7 +66,8 @@ export function resizeCauses(next: TaskSpec, old: TaskSpec): Cause[] {
             `a resize may not change the QoS class of the task from ${classes[0]} to ${classes[1]}`,
           ),
         ];
-  return [...causes, ...inits, ...sameClass];
+  const ofSandbox = sandboxOf(old.runtimeHandler)?.resizeProblem?.(next, old);
+  return [...causes, ...inits, ...sameClass, ...(ofSandbox ? [forbidden('spec', ofSandbox)] : [])];
 }
 
 function containerCauses({ resources }: Container, old: Container, path: string): Cause[] {

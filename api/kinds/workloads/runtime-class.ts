@@ -6,7 +6,7 @@
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
-import type { ResourceList } from '../../meta/quantity.ts';
+import { type ResourceList, resourceAmounts } from '../../meta/quantity.ts';
 import { unsupported } from '../causes.ts';
 import { changedFields, rules } from '../field-rules.ts';
 import { names } from '../names.ts';
@@ -18,6 +18,7 @@ import {
   validateOverhead,
   validateTolerations,
 } from '../tasks/task-spec.ts';
+import { isVirtualMachine, vmOverhead } from '../tasks/virtual-machine.ts';
 import { keys, labelValue, qualifiedName, unique } from '../value-rules.ts';
 
 export interface RuntimeClass extends KubeObject {
@@ -38,10 +39,15 @@ export const runtimeClassKind = messageKind<RuntimeClass>(names.RuntimeClass, {
   validate: (runtimeClass, old) => [
     ...changedFields(runtimeClass, old, ['handler']),
     ...runtimeClassCauses({ ...runtimeClass, overhead: {} }),
+    ...machineOverheadCauses(runtimeClass),
     ...overheadCauses(runtimeClass.overhead?.podFixed, 'overhead.podFixed'),
     ...tolerationCauses(runtimeClass.scheduling?.tolerations, 'scheduling.tolerations'),
   ],
-  applyDefaults: ({ overhead }) => roundUpToMilli(overhead?.podFixed),
+  applyDefaults(runtimeClass) {
+    if (isVirtualMachine(runtimeClass.handler))
+      runtimeClass.overhead = { podFixed: { ...vmOverhead, ...runtimeClass.overhead?.podFixed } };
+    roundUpToMilli(runtimeClass.overhead?.podFixed);
+  },
   warnings: ({ overhead }) =>
     validateOverhead(overhead?.podFixed, 'overhead.podFixed').map(
       ({ field }) => `${field}: is not supported as overhead, so pods with this class are refused`,
@@ -49,6 +55,16 @@ export const runtimeClassKind = messageKind<RuntimeClass>(names.RuntimeClass, {
 });
 
 const overheadCauses = rules([keys(containerResourceName), resourceAmountRules]);
+
+/** With less memory, the node would kill a virtual machine whose containers are within their limits. */
+function machineOverheadCauses({ handler, overhead }: RuntimeClass): Cause[] {
+  if (!isVirtualMachine(handler) || validateOverhead(overhead?.podFixed, '').length > 0) return [];
+  const [given = 0, least = 0] = [overhead?.podFixed, vmOverhead].map(
+    (list) => resourceAmounts(list)['memory'],
+  );
+  const message = `must be at least ${vmOverhead.memory}, which the hypervisor and the guest's kernel need`;
+  return given < least ? [{ field: 'overhead.podFixed[memory]', message }] : [];
+}
 
 const tolerationCauses = rules<Toleration[]>([
   unique(),

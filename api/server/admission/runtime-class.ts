@@ -8,8 +8,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { forbidden } from '../../kinds/causes.ts';
 import { runtimeClassLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
-import { gvisorCauses, gvisorWarnings, isGvisor } from '../../kinds/tasks/gvisor.ts';
 import { unpublishLeaderPort } from '../../kinds/tasks/membership.ts';
+import { sandboxCauses } from '../../kinds/tasks/sandbox-restrictions.ts';
+import { sandboxOf } from '../../kinds/tasks/sandboxes.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import { validateOverhead } from '../../kinds/tasks/task-spec.ts';
 import { type RuntimeClass, runtimeClassCauses, tolerationsOf } from '../../kinds/workloads/runtime-class.ts';
@@ -31,14 +32,14 @@ export function admitRuntimeClass(call: Call, task: AnyObject): void {
   if (causes.length > 0) throw forbiddenError(call, task, causes);
   if (!runtimeClass) return;
   applyClass(spec, runtimeClass);
-  if (isGvisor(runtimeClass.handler)) call.warnings.push(...gvisorWarnings(spec, 'spec'));
+  call.warnings.push(...(sandboxOf(runtimeClass.handler)?.warnings(spec, 'spec') ?? []));
 }
 
 /** Throws ApiError Invalid if the runtime of the task cannot run a new ephemeral container. */
 export function admitDebugContainers({ backend, served }: Call, task: AnyObject): void {
   // Read the stored Task, because `runtimeHandler` is not a field of a Pod.
   const stored = backend.cache.kind(names.Task).get(keyOf(task))?.parse().spec as TaskSpec | undefined;
-  const causes = isGvisor(stored?.runtimeHandler) ? gvisorCauses(task.spec as TaskSpec, 'spec') : [];
+  const causes = unsupportedFields(stored?.runtimeHandler, { spec: task.spec as TaskSpec, path: 'spec' });
   if (causes.length > 0) throw invalidError(served.kind, task.metadata.name, causes);
 }
 
@@ -51,7 +52,7 @@ export function warnOfRuntimeClass(call: Call, object: AnyObject): void {
   for (const place of [...taskSpecsOf(kind, object), ...workloads]) {
     const { runtimeClass, causes } = resolveClass(call, object, place);
     call.warnings.push(...causes.map((cause) => `${outcome}: ${causeText(cause)}`));
-    if (isGvisor(runtimeClass?.handler)) call.warnings.push(...gvisorWarnings(place.spec, place.path));
+    call.warnings.push(...(sandboxOf(runtimeClass?.handler)?.warnings(place.spec, place.path) ?? []));
   }
 }
 
@@ -84,7 +85,7 @@ function resolveClass(
 
 function conflicts({ spec, path }: TaskSpecLocation, runtimeClass: RuntimeClass): Cause[] {
   const { metadata, handler, overhead: { podFixed = {} } = {}, scheduling } = runtimeClass;
-  const causes = isGvisor(handler) ? gvisorCauses(spec, path) : [];
+  const causes = unsupportedFields(handler, { spec, path });
   const differs = (field: string, value: unknown): void => {
     const message = `must be unset or ${JSON.stringify(value)}, as in RuntimeClass "${metadata.name}"`;
     causes.push({ field: `${path}.${field}`, message });
@@ -98,6 +99,11 @@ function conflicts({ spec, path }: TaskSpecLocation, runtimeClass: RuntimeClass)
       forbidden(`${path}.executor`, 'a task that a Mesos executor runs cannot have a RuntimeClass'),
     );
   return causes;
+}
+
+function unsupportedFields(handler: string | undefined, { spec, path }: TaskSpecLocation): Cause[] {
+  const sandbox = sandboxOf(handler);
+  return sandbox ? sandboxCauses(sandbox, spec, path) : [];
 }
 
 const hasOverhead = ({ overhead = {} }: TaskSpec): boolean => Object.keys(overhead).length > 0;
@@ -131,7 +137,7 @@ function applyClass(spec: TaskSpec, runtimeClass: RuntimeClass): void {
     (one) => !tolerations.some((own) => isDeepStrictEqual(own, one)),
   );
   if (added.length > 0) spec.tolerations = [...tolerations, ...added];
-  if (!isGvisor(handler)) return;
+  if (!sandboxOf(handler)) return;
   spec.hostNetwork = false;
   if (spec.distributed) unpublishLeaderPort(spec);
 }

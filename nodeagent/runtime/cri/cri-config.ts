@@ -56,7 +56,7 @@ export function sandboxConfig(spec: ContainerSpec, { agent }: Pick<EngineFacts, 
     labels: { [labels.agent]: agent, [labels.task]: task, [labels.cid]: spec.cid },
     linux: {
       cgroupParent: spec.cgroupPath,
-      ...(spec.ipcSysctls ? { sysctls: spec.ipcSysctls } : {}),
+      ...(spec.sysctls ? { sysctls: spec.sysctls } : {}),
       securityContext: {
         namespaceOptions: namespacesOf(spec),
         privileged: spec.security?.privileged ?? false,

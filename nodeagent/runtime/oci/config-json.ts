@@ -100,7 +100,7 @@ export function configJson(
     linux: {
       ...(hasCgroups ? { cgroupsPath: `${spec.cgroupPath}/${spec.cid}`, resources } : {}),
       ...namespacesOf(spec, needsIdMappings),
-      ...(spec.ipcSysctls ? { sysctl: spec.ipcSysctls } : {}),
+      ...(spec.sysctls ? { sysctl: spec.sysctls } : {}),
       ...(sharesMounts(spec) ? { rootfsPropagation: 'rshared' } : {}),
       devices: devices.devices,
       ...(masked ? { maskedPaths: maskedPathsOf(spec, host), readonlyPaths } : {}),

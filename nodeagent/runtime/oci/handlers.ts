@@ -26,9 +26,13 @@ export async function findHandlers(search: HandlerSearch): Promise<RuntimeHandle
   const usable: RuntimeHandler[] = [];
   for (const handler of [...found.filter(({ path }) => isAbsolute(path)), ...configured]) {
     const isConfigured = configured.includes(handler);
-    const problem = await runtimeTypeOf(handler.name).nodeProblem(handler, { isConfigured, hasTaskNetworks });
-    if (problem) logger.warn({ handler: handler.name }, `the runtime handler is not available: ${problem}`);
-    else usable.push(handler);
+    const type = runtimeTypeOf(handler.name);
+    const problem = await type.nodeProblem(handler, { isConfigured, hasTaskNetworks });
+    const warning = problem
+      ? `the runtime handler is not available: ${problem}`
+      : await type.nodeWarning?.(handler);
+    if (warning) logger.warn({ handler: handler.name }, warning);
+    if (!problem) usable.push(handler);
   }
   return usable;
 }

@@ -231,8 +231,7 @@ export class OciRuntime implements Runtime {
     const isSandboxed = program.hostOf(container) !== cid;
     if (toAll && !isSandboxed && (await this.#stopping.signal(container, this.#identity(cid), signal)))
       return;
-    // Ignore the result: `runc kill` fails only if the container has already exited.
-    await program.call(['kill', ...(toAll && isSandboxed ? ['--all'] : []), cid, signal]);
+    await program.kill(container, signal, toAll && isSandboxed);
   }
 
   async update(cid: string, limits: ContainerLimits): Promise<string | undefined> {
@@ -280,12 +279,12 @@ export class OciRuntime implements Runtime {
 
   async #forceDelete(program: RuntimeProgram, container: OciContainer): Promise<void> {
     const { cid } = container;
-    const { exitCode, stderr } = await program.call(['delete', '--force', cid]);
-    const identity = exitCode === 0 ? undefined : this.#identity(cid);
+    const problem = await program.delete(container);
+    const identity = problem === undefined ? undefined : this.#identity(cid);
     if (!identity || !isRunning(identity)) return;
     const host = program.hostOf(container);
     // Keep the files of a container that is still running, or the agent would lose track of it.
-    if (host === cid) throw new Error(`failed to kill container ${cid}: ${stderr.trim()}`);
+    if (host === cid) throw new Error(`failed to kill container ${cid}: ${problem}`);
     // The container runs in a sandbox that does not respond, so it can end only together with the sandbox.
     await this.#holders.kill(host);
   }
@@ -307,9 +306,7 @@ export class OciRuntime implements Runtime {
     const container = this.#container(cid);
     const others = this.#stopping.afterExit(container);
     if (others && 'pid' in others) return { status: 'running', pid: others.pid };
-    // conmon creates this file when any process of the container is OOM-killed.
-    const host = this.#programOf(cid).hostOf(container);
-    const sawOomKill = existsSync(join(this.#runDirectory(host), 'persist', 'oom'));
+    const sawOomKill = this.#programOf(cid).sawOomKill(container);
     const oomKilled = sawOomKill && exit.exitCode === 137;
     return { status: 'exited', ...exit, ...others, oomKilled, ...(sawOomKill && { sawOomKill }) };
   }
@@ -385,13 +382,12 @@ export class OciRuntime implements Runtime {
    * yet, or if the process has exited.
    */
   async #stateFromRunc(cid: string, isWatched: boolean): Promise<ContainerState> {
-    const { exitCode, stdout } = await this.#programOf(cid).call(['state', cid]);
-    if (exitCode !== 0) return { status: 'absent' };
-    const { status, pid } = JSON.parse(stdout) as { status: string; pid: number };
-    if (status === 'created') return { status };
+    const status = await this.#programOf(cid).status(this.#container(cid));
+    if (status === 'absent' || status === 'created') return { status };
     if (status === 'stopped')
       return isWatched ? { status: 'running', pid: this.#createdPid(cid) } : { status: 'absent' };
-    writeFileSync(this.#identityFile(cid), JSON.stringify(identify(this.#createdPid(cid))));
+    const pid = this.#createdPid(cid);
+    writeFileSync(this.#identityFile(cid), JSON.stringify(identify(pid)));
     return { status: 'running', pid };
   }
 

@@ -65,9 +65,11 @@ export class ProcessHolders {
       const process = await this.#options.startProcess?.(cid, spec);
       if (process) return process;
       const handler = spec.handler?.name;
-      if (runtimeTypeOf(handler).takesAddresses?.(handler) && spec.networkNamespace)
+      const type = runtimeTypeOf(handler);
+      if (type.takesAddresses?.(handler) && spec.networkNamespace)
         await restoreAddresses(spec.networkNamespace);
-      return (await runtime.create(this.#specOf(cid, spec))) ?? runtime.start(cid);
+      const holder = this.#specOf(cid, spec);
+      return (await runtime.create(type.holderSpec?.(holder, spec) ?? holder)) ?? runtime.start(cid);
     });
   }
 

@@ -4,12 +4,15 @@
  *
  * Invariant: a program's own log messages never appear in the output of a container or an exec command.
  */
-import { access, constants, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync } from 'node:fs';
+import { access, constants, readFile, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import type { Container } from '../../../../api/kinds/tasks/task-container.ts';
 import type { TaskSpec } from '../../../../api/kinds/tasks/task-schema.ts';
+import type { MachineSize } from '../../../../api/kinds/tasks/virtual-machine.ts';
 import { systemClock } from '../../../../lib/clock.ts';
-import { tryOrUndefined } from '../../../../lib/errors.ts';
+import { messageOf, tryOrUndefined } from '../../../../lib/errors.ts';
 import { poll } from '../../../../lib/poll.ts';
 import { succeeds } from '../../../../lib/succeeds.ts';
 import { type BoundedOutcome, boundedCommand } from '../../../bounded-command.ts';
@@ -21,6 +24,7 @@ import {
   type ContainerStartFailure,
   maxOutputBytes,
   type RuntimeHandler,
+  type Signal,
 } from '../../runtime.ts';
 import type { OciConfigInputs } from '../config-json.ts';
 import type { SupervisorOptions } from '../conmon.ts';
@@ -36,8 +40,19 @@ export interface RuntimeType {
    * one cgroup for all containers, and none of their processes, users or sockets.
    */
   hasOwnKernel: boolean;
+  /** Reports whether the task's sockets are in the sandbox, so that the node cannot connect from the task's address. */
+  hasOwnNetworkStack?(handler: string | undefined): boolean;
   /** Reports whether the runtime moves the IP addresses of the task's interface into its own network stack. */
   takesAddresses?(handler: string | undefined): boolean;
+  /**
+   * Returns the size of the task's virtual machine, if the runtime boots one. The machine then has the task's IPC
+   * namespace and kernel parameters, and the user namespace applies to the whole task.
+   */
+  machineSize?(task: TaskSpec): MachineSize;
+  /** Adapts the spec of the holder container. `first` is the container that needs the holder. */
+  holderSpec?(holder: ContainerSpec, first: ContainerSpec): ContainerSpec;
+  /** Returns what users should know about how the handler works on this node. */
+  nodeWarning?(handler: RuntimeHandler): Promise<string | undefined>;
   /** Returns why the handler cannot work on this node. `isConfigured` is true if a flag names the handler. */
   nodeProblem(
     handler: RuntimeHandler,
@@ -62,6 +77,8 @@ export interface ConfigInputs extends OciConfigInputs {
   /** The PID of the container's holder. */
   holderPid: number | undefined;
 }
+
+export type OciStatus = 'absent' | 'created' | 'running' | 'stopped';
 
 export type CreateCommand = Pick<SupervisorOptions, 'runc' | 'runcFlags'>;
 
@@ -115,6 +132,29 @@ export abstract class RuntimeProgram {
     return exitCode === 0 ? undefined : stderr.trim();
   }
 
+  /** Signals the container's main process, or all of its processes. Does nothing if it has exited. */
+  async kill({ cid }: OciContainer, signal: Signal, toAll: boolean): Promise<void> {
+    await this.call(['kill', ...(toAll ? ['--all'] : []), cid, signal]);
+  }
+
+  /** Kills the container, and deletes the program's state of it. Returns the error message on failure. */
+  async delete({ cid }: OciContainer): Promise<string | undefined> {
+    const { exitCode, stderr } = await this.call(['delete', '--force', cid]);
+    return exitCode === 0 ? undefined : stderr.trim();
+  }
+
+  async status({ cid }: OciContainer): Promise<OciStatus> {
+    const { exitCode, stdout } = await this.call(['state', cid]);
+    if (exitCode !== 0) return 'absent';
+    const { status } = JSON.parse(stdout) as { status: string };
+    return status === 'created' || status === 'stopped' ? status : 'running';
+  }
+
+  /** Reports whether the kernel has killed any process of the container for lack of memory, which conmon records. */
+  sawOomKill(container: OciContainer): boolean {
+    return existsSync(join(dirname(container.runDirectory), this.hostOf(container), 'persist', 'oom'));
+  }
+
   /** Runs the command of a probe or lifecycle hook in the container. */
   abstract run(
     container: OciContainer,
@@ -161,6 +201,26 @@ export function runInContainer(
     env: toolEnvironment,
     kill: (pid) => killInside(identify(pid)),
   });
+}
+
+/** Runs the command of a probe or lifecycle hook with the command line of an interactive exec. */
+export async function runThroughExec(
+  prepare: (params: ExecParams) => Promise<Parameters<typeof runInContainer>[0]>,
+  {
+    container,
+    command,
+    signal,
+  }: { container: OciContainer; command: readonly string[]; signal: AbortSignal },
+): Promise<BoundedOutcome> {
+  const directory = join(container.runDirectory, `run-${randomUUID()}`);
+  try {
+    mkdirSync(directory, { mode: 0o700 });
+    return await runInContainer(await prepare({ args: [...command], terminal: false, directory }), signal);
+  } catch (error) {
+    return { exitCode: undefined, output: messageOf(error) };
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
 }
 
 /** Returns the absolute path of a program, or its name if it is not installed. */

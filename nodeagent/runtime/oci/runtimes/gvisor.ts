@@ -4,12 +4,10 @@
  * A task has one sandbox, which its holder container owns (process-holders.ts). The other containers are not
  * processes of the node, so conmon cannot wait for them. It supervises a monitor process instead.
  */
-import { randomUUID } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { gvisorCauses, isGvisor, usesNetstack } from '../../../../api/kinds/tasks/gvisor.ts';
-import { messageOf } from '../../../../lib/errors.ts';
+import { gvisorSandbox, isGvisor, usesNetstack } from '../../../../api/kinds/tasks/gvisor.ts';
+import { sandboxProblemOf } from '../../../../api/kinds/tasks/sandbox-restrictions.ts';
 import { shellQuoted } from '../../../../lib/shell-quote.ts';
 import type { BoundedOutcome } from '../../../bounded-command.ts';
 import { readIfExists } from '../../../cgroup/cgroup-files.ts';
@@ -28,13 +26,14 @@ import {
   type OciContainer,
   RuntimeProgram,
   type RuntimeType,
-  runInContainer,
+  runThroughExec,
 } from './container-runtime.ts';
 
 export const gvisor: RuntimeType = {
   programs: ['runsc'],
   serves: isGvisor,
   hasOwnKernel: true,
+  hasOwnNetworkStack: usesNetstack,
   takesAddresses: usesNetstack,
   async nodeProblem({ name, path }, { hasTaskNetworks }) {
     if (isRootless) return 'gVisor needs a node that runs as root';
@@ -46,9 +45,7 @@ export const gvisor: RuntimeType = {
   },
   containerProblem(task, container, { deviceEdits }) {
     if (deviceEdits?.length) return 'devices such as GPUs are not supported under gVisor';
-    const alone = { containers: [container], initContainers: [], ephemeralContainers: [] };
-    // Treat an unset `hostNetwork` as true, which is refused: runsc would take over the node's IP addresses.
-    return gvisorCauses({ hostNetwork: true, ...task, ...alone }, 'spec')[0]?.message;
+    return sandboxProblemOf(gvisorSandbox, task, container);
   },
   open: ({ name, path }, root) => new Runsc(path, root, usesNetstack(name) ? [] : ['--network=host']),
 };
@@ -139,23 +136,8 @@ class Runsc extends RuntimeProgram {
   }
 
   /** Uses the command line of `exec`, because runsc runs a command as root unless it gets a process file. */
-  async run(
-    container: OciContainer,
-    command: readonly string[],
-    signal: AbortSignal,
-  ): Promise<BoundedOutcome> {
-    const directory = join(container.runDirectory, `run-${randomUUID()}`);
-    try {
-      mkdirSync(directory, { mode: 0o700 });
-      return await runInContainer(
-        await this.exec(container, { args: [...command], terminal: false, directory }),
-        signal,
-      );
-    } catch (error) {
-      return { exitCode: undefined, output: messageOf(error) };
-    } finally {
-      await rm(directory, { recursive: true, force: true });
-    }
+  run(container: OciContainer, command: readonly string[], signal: AbortSignal): Promise<BoundedOutcome> {
+    return runThroughExec((params) => this.exec(container, params), { container, command, signal });
   }
 
   async exec(

@@ -1,0 +1,241 @@
+/**
+ * The container that runs a task's virtual machine. It has the node's /usr, and two programs:
+ *
+ * - QEMU, as a user that no other task has, without capabilities, and with its own seccomp filter.
+ * - virtiofsd, as the container's root, because it creates files for the guest's users. It is confined to the export.
+ *
+ * The container is in the task's user namespace if the task can have one, so that neither has a privilege on the node.
+ */
+import { chown, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { MachineSize } from '../../../../../api/kinds/tasks/virtual-machine.ts';
+import { shellWord } from '../../../../../lib/shell-quote.ts';
+import { readIfExists } from '../../../../cgroup/cgroup-files.ts';
+import { runCommand } from '../../../../command.ts';
+import { containerSecurity } from '../../../../task/container-security.ts';
+import type { ContainerSpec } from '../../../runtime.ts';
+import type { DeviceParts, Mount } from '../../device-edits.ts';
+import type { SeccompProfile } from '../../seccomp-profile.ts';
+import { connectGuest, type GuestNetwork } from './guest-network.ts';
+import { guestPaths } from './guest-script.ts';
+import { exportTag, linkGuestSystem } from './guest-system.ts';
+import type { Installation } from './installation.ts';
+import { SharedFiles } from './shared-files.ts';
+
+const mebibyte = 2 ** 20;
+/** The part of the RuntimeClass's overhead that the guest's kernel and runc get. QEMU and virtiofsd have the rest. */
+const guestOverheadMiB = 112;
+/** The node's page tables grow with the guest's memory, and count against the task's limit. */
+const guestShare = 0.99;
+/** QEMU's user within the task's range of IDs. */
+const qemuUser = 65_534;
+const devicesByName = { tun: ['/dev/net/tun', 10, 200], kvm: ['/dev/kvm', 10, 232] } as const;
+
+/** The paths in the container. */
+const [exportRoot, socket, consoleLog] = ['/export/root', '/run/virtiofs', '/vm/console.log'];
+
+/** virtiofsd needs all but KILL and SETPCAP, which the container's script needs. */
+const capabilities = 'CHOWN DAC_OVERRIDE FOWNER FSETID KILL SETFCAP SETGID SETPCAP SETUID SYS_CHROOT'.split(
+  ' ',
+);
+
+/** Returns the spec of the container, except for its command. `first` is the container that needs the machine. */
+export function hypervisorSpec(holder: ContainerSpec, first: ContainerSpec): ContainerSpec {
+  const { userRange, machine, limits } = first;
+  return {
+    ...holder,
+    user: { uid: 0, gid: 0 },
+    root: { from: 'host' },
+    mounts: [],
+    security: containerSecurity(
+      {},
+      { securityContext: { capabilities: { drop: ['ALL'], add: capabilities } } },
+    ),
+    // The task's cgroup limits the machine as a whole, and the guest limits each container.
+    limits: {
+      cpuShares: 1024,
+      pids: 1024,
+      oomScoreAdj: limits.oomScoreAdj,
+      ...(limits.cpus && { cpus: limits.cpus }),
+    },
+    ...(userRange && { userRange }),
+    ...(machine && { machine }),
+  };
+}
+
+export interface HypervisorOptions {
+  installation: Installation;
+  hasKvm: boolean;
+  /** The directory for this machine's files on the node. */
+  directory: string;
+  /** The directory for the guest system that all machines share. */
+  template: string;
+}
+
+/** Prepares the machine's files and network devices. Returns the container's command, mounts and devices. */
+export async function prepareHypervisor(
+  { machine, userRange, networkNamespace }: ContainerSpec,
+  { installation, hasKvm, directory, template }: HypervisorOptions,
+): Promise<{ args: string[]; devices: DeviceParts }> {
+  if (!machine || !networkNamespace)
+    throw new Error('a virtual machine needs a size and a network of its own');
+  const owner = machine.users.base + qemuUser;
+  const { kernel } = installation;
+  const [system, own, shared] = [
+    join(directory, 'system'),
+    join(directory, 'own'),
+    new SharedFiles(directory),
+  ];
+  await shared.create(userRange?.base ?? 0);
+  const [network] = await Promise.all([
+    connectGuest(networkNamespace, owner),
+    linkGuestSystem(kernel, { template, target: system }),
+  ]);
+  await writeFile(join(shared.directory, 'network'), network.settings, { mode: 0o644 });
+  // The node's device files are often for root or one group. The size bounds what a guest can write to its console.
+  await mkdir(own);
+  await runCommand('mount', ['-t', 'tmpfs', '-o', 'nosuid,noexec,mode=711,size=1m', 'tmpfs', own]);
+  await writeFile(join(own, 'console.log'), '', { mode: 0o600 });
+  await chown(join(own, 'console.log'), userRange?.base ?? 0, userRange?.base ?? 0);
+  const devices = Object.entries(devicesByName).filter(([name]) => hasKvm || name !== 'kvm');
+  for (const [name, [, major, minor]] of devices) {
+    await runCommand('mknod', ['-m', '600', join(own, name), 'c', `${major}`, `${minor}`]);
+    await chown(join(own, name), owner, owner);
+  }
+  const modules = `lib/modules/${kernel.version}`;
+  const mounts = [
+    tmpfs('/run', '755'),
+    tmpfs('/var/run', '755'),
+    tmpfs('/export', '700'),
+    bind(join(system, 'root'), exportRoot, 'ro'),
+    bind(join(kernel.moduleRoot, modules), join(exportRoot, modules), 'ro'),
+    bind(shared.directory, join(exportRoot, guestPaths.share), 'ro', 'rslave'),
+    bind(system, '/vm/system', 'ro'),
+    bind(join(own, 'console.log'), consoleLog),
+    ...devices.map(([name, [path]]) => bind(join(own, name), path)),
+  ];
+  const rules = devices.map(([, [, major, minor]]) => ({
+    allow: true,
+    type: 'c',
+    major,
+    minor,
+    access: 'rw',
+  }));
+  const qemu = [installation.qemu, ...qemuFlags(machine, { hasKvm, network })];
+  return {
+    args: ['/bin/sh', '-c', script(installation, userRange ? qemuUser : owner), 'sh', ...qemu],
+    devices: { env: ['PATH=/usr/bin:/usr/sbin'], mounts, devices: [], rules, hooks: {} },
+  };
+}
+
+/** virtiofsd gives each thread its own working directory, with unshare(CLONE_FS). */
+export function hypervisorSeccomp(profile: SeccompProfile): SeccompProfile {
+  const args = [{ index: 0, value: 0x200, op: 'SCMP_CMP_EQ' }];
+  return {
+    ...profile,
+    syscalls: [...profile.syscalls, { names: ['unshare'], action: 'SCMP_ACT_ALLOW', args }],
+  };
+}
+
+/** Returns the last words of QEMU, virtiofsd and the guest's kernel. */
+export async function lastConsoleLines(directory: string): Promise<string> {
+  const log = await readFile(join(directory, 'own/console.log'), 'utf8').catch(() => '');
+  // A kernel that panics prints its registers and stack after the reason.
+  const lines = log.replace(/(Kernel panic[^\n]*).*/s, '$1').split(/[\r\n]+/);
+  return lines
+    .filter(Boolean)
+    .slice(-3)
+    .join('; ')
+    .replaceAll(/\p{Cc}/gu, ' ')
+    .slice(-500);
+}
+
+function tmpfs(destination: string, mode: string): Mount {
+  return {
+    destination,
+    type: 'tmpfs',
+    source: 'tmpfs',
+    options: ['nosuid', 'nodev', `mode=${mode}`, 'size=1m'],
+  };
+}
+
+/** A user namespace cannot clear the flags that a mount has on the node, so each mount gets all that it can have. */
+function bind(source: string, destination: string, ...options: string[]): Mount {
+  return {
+    destination,
+    type: 'bind',
+    source,
+    options: ['bind', 'nosuid', 'noexec', ...(destination.startsWith('/dev/') ? [] : ['nodev']), ...options],
+  };
+}
+
+/**
+ * Starts virtiofsd, and then becomes QEMU. A guest would hang without virtiofsd, so QEMU ends with it.
+ *
+ * virtiofsd keeps its capabilities while it acts as one of the guest's users. It does not learn their supplementary
+ * groups, and would otherwise refuse to create files in a volume of the task's fsGroup. The guest checks permissions.
+ */
+function script({ virtiofsd }: Installation, qemuId: number): string {
+  const options = [
+    `source=${exportRoot}`,
+    'sandbox=chroot',
+    'modcaps=-mknod',
+    'announce_submounts',
+    'xattr',
+    'killpriv_v2',
+  ];
+  const daemon = [
+    virtiofsd,
+    `--socket-path=${socket}`,
+    '--rlimit-nofile=0',
+    ...options.flatMap((one) => ['-o', one]),
+  ];
+  return `exec >>${consoleLog} 2>&1
+(setpriv --securebits=+no_setuid_fixup ${daemon.map(shellWord).join(' ')} -o log_level=warn; kill 1) &
+until [ -S ${socket} ]; do kill -0 $! 2>/dev/null || exit; sleep 0.01; done
+chown ${qemuId} ${socket}
+while sleep 60; do perl /vm/system/client.pl clock; done &
+exec setpriv --reuid=${qemuId} --regid=${qemuId} --clear-groups --bounding-set=-all "$@"`;
+}
+
+export function qemuFlags(
+  { cpus, memoryBytes }: MachineSize,
+  { hasKvm, network }: { hasKvm: boolean; network: Pick<GuestNetwork, 'taps'> },
+): string[] {
+  const memory = `${Math.ceil((memoryBytes * guestShare) / mebibyte) + guestOverheadMiB}M`;
+  const kernelFlags = [
+    ...['console=ttyS0', 'quiet', 'panic=-1', 'reboot=t', 'pci=off', 'cryptomgr.notests', 'no_timer_check'],
+    // Huge pages would make the node provide memory that the guest does not use.
+    'transparent_hugepage=madvise',
+    ...(hasKvm ? [] : emulatedKernelFlags()),
+  ];
+  return [
+    ...['-nodefaults', '-no-user-config', '-no-reboot', '-display', 'none', '-serial', 'stdio'],
+    ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
+    ...['-machine', 'microvm,memory-backend=memory,rtc=on,pit=off,pic=off', '-m', memory, '-smp', `${cpus}`],
+    ...(hasKvm
+      ? ['-accel', 'kvm', '-cpu', 'host']
+      : ['-accel', 'tcg,tb-size=48', '-cpu', 'Westmere-v1,+rdrand']),
+    // virtiofsd reads and writes the guest's memory.
+    ...['-object', `memory-backend-memfd,id=memory,size=${memory},share=on`],
+    ...['-kernel', '/vm/system/boot/vmlinuz', '-initrd', '/vm/system/boot/initramfs'],
+    ...['-append', kernelFlags.join(' '), '-global', 'virtio-mmio.force-legacy=false'],
+    ...['-chardev', `socket,id=export,path=${socket}`],
+    ...['-device', `vhost-user-fs-device,chardev=export,tag=${exportTag}`],
+    ...['-device', 'virtio-balloon-device,free-page-reporting=on'],
+    ...network.taps.flatMap(({ name, mac }) => [
+      ...['-netdev', `tap,id=${name},ifname=${name},script=no,downscript=no`],
+      ...['-device', `virtio-net-device,netdev=${name},mac=${mac}`],
+    ]),
+  ];
+}
+
+/**
+ * An emulated guest reads the node's time stamp counter. On a busy node it fails to measure that counter's frequency,
+ * and never boots, so it gets the frequency from the node, where BogoMIPS is twice the value in MHz.
+ */
+function emulatedKernelFlags(): string[] {
+  const bogomips = Number(/^bogomips\s*: (\S+)/m.exec(readIfExists('/proc/cpuinfo'))?.[1]);
+  // An emulated processor does not speculate, so it needs no mitigations.
+  return [`tsc_early_khz=${Math.round(bogomips * 500)}`, 'tsc=reliable', 'mitigations=off'];
+}
