@@ -27,7 +27,8 @@ export async function dial({ host, port }: Peer, signal: AbortSignal, network?: 
   // Resolve the host name here in the agent, not in the task's network namespace. The node's DNS resolver may
   // listen on a loopback address, which is unreachable from that namespace.
   const address = isIP(host) ? host : (await unlessAborted(lookup(host), signal)).address;
-  return dialFrom(network, { host: address, port }, signal);
+  const args = [`--net=${network}`, process.execPath, '-e', relayTo({ host: address, port })];
+  return connectThrough({ command: 'nsenter', args, peer: `${address} port ${port}` }, signal);
 }
 
 /**
@@ -46,10 +47,13 @@ socket.once('error', ({ message }) => {
   process.exit(1);
 });`;
 
-async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promise<Duplex> {
-  const args = [`--net=${network}`, process.execPath, '-e', relayTo(peer)];
+/** Starts a program that relays a connection to `peer`, and writes to descriptor 3 once it has connected. */
+export async function connectThrough(
+  { command, args, peer }: { command: string; args: readonly string[]; peer: string },
+  signal: AbortSignal,
+): Promise<Duplex> {
   const { execa } = await import('execa');
-  const child = execa('nsenter', args, {
+  const child = execa(command, args, {
     ...toolOptions,
     stdio: ['pipe', 'pipe', 'pipe', 'pipe'],
     buffer: false,
@@ -70,7 +74,7 @@ async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promi
       ? cause
       : new Error(
           problem ||
-            `cannot connect to ${peer.host} port ${peer.port} from the task's network namespace: the helper process exited without an error message`,
+            `cannot connect to ${peer} from the task's network namespace: the helper process exited without an error message`,
         );
   });
   ended.catch(() => {});

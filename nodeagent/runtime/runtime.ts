@@ -5,6 +5,8 @@
  * Invariant: a container outlives the agent, and its exit code can be read later. Every method except
  * `create` and `start` is safe to repeat. A container ID (cid) is never reused.
  */
+
+import type { Duplex } from 'node:stream';
 import type { Ulimit } from '../../api/kinds/tasks/container-settings.ts';
 import type { MachineSize } from '../../api/kinds/tasks/virtual-machine.ts';
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
@@ -222,6 +224,11 @@ export interface Runtime {
    * container was created.
    */
   attach(cid: string, streams: AttachStreamOptions): Promise<Attachment>;
+  /**
+   * Connects to a loopback port inside the container's sandbox, which the task's network namespace does not reach.
+   * Resolves to undefined if nothing listens there, or if the container's runtime has no way in.
+   */
+  connectInside?(cid: string, port: number): Promise<Duplex | undefined>;
   /** Makes the container write to a new log file after the old one was renamed. */
   reopenLog(cid: string): Promise<void>;
   /** Stops or resumes the copying of output to the log. While it is stopped, the container's writes wait. */

@@ -1,6 +1,7 @@
 /** Port forwarding: connects a WebSocket stream to a TCP port of a task on this node. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { channel, portChannel } from '../../api/meta/streams/stream-channels.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
@@ -40,7 +41,7 @@ export function forwardable(socket: Socket): Socket {
  * Forwards data in both directions between the client and the task's port, until both directions are closed.
  * One direction may close while the other stays open.
  */
-export async function servePort(socket: ChannelSocket, target: Socket, port: number): Promise<void> {
+export async function servePort(socket: ChannelSocket, target: Duplex, port: number): Promise<void> {
   socket.gone.addEventListener('abort', () => target.destroy(), { once: true });
   if (socket.gone.aborted) target.destroy();
   const header = Buffer.alloc(portBytes);
@@ -52,7 +53,7 @@ export async function servePort(socket: ChannelSocket, target: Socket, port: num
   target.destroy();
 }
 
-async function sendData(socket: ChannelSocket, target: Socket): Promise<void> {
+async function sendData(socket: ChannelSocket, target: Duplex): Promise<void> {
   try {
     for await (const chunk of target as AsyncIterable<Buffer>) await socket.send(portChannel.data, chunk);
     await socket.closeChannel(portChannel.data);
@@ -64,7 +65,7 @@ async function sendData(socket: ChannelSocket, target: Socket): Promise<void> {
   if (target.destroyed || !socket.protocol.startsWith('v5.')) socket.finish();
 }
 
-async function readData(socket: ChannelSocket, target: Socket): Promise<void> {
+async function readData(socket: ChannelSocket, target: Duplex): Promise<void> {
   try {
     for await (const { channel: number, payload } of socket.frames()) {
       if (number === channel.close) {

@@ -11,7 +11,6 @@
  * killed when the client disconnects or the agent stops.
  */
 import type { IncomingMessage } from 'node:http';
-import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { targetPortNumber } from '../../api/kinds/tasks/target-port.ts';
@@ -29,7 +28,7 @@ import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { logSource } from '../logs/log-source.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { containerSpec, containerRecordOf as recordOf, type TaskRecord } from '../task/task-record.ts';
+import { containerSpec, liveCid, containerRecordOf as recordOf, type TaskRecord } from '../task/task-record.ts';
 import { AttachedContainer } from './attached-container.ts';
 import { serveExec } from './exec-session.ts';
 import { LoopbackDialer } from './loopback-dialer.ts';
@@ -37,7 +36,7 @@ import { connectPort, forwardable, servePort } from './port-forward.ts';
 
 export interface StreamServerOptions {
   records: () => TaskRecord[];
-  runtime: Pick<Runtime, 'exec' | 'attach' | 'logRotation'>;
+  runtime: Pick<Runtime, 'exec' | 'attach' | 'connectInside' | 'logRotation'>;
   logDirectory: string;
   /** Returns the path of a task's own network namespace. Unset if the node gives tasks none. */
   networkOf?: ((uid: string) => string) | undefined;
@@ -185,12 +184,19 @@ export class StreamServer {
   }
 
   /** Only a task on the host network is reached through the node's own loopback address. */
-  async #connect({ uid, task, address }: TaskRecord, port: number, triesLoopback: boolean): Promise<Socket> {
+  async #connect(
+    { uid, task, address, containers }: TaskRecord,
+    port: number,
+    triesLoopback: boolean,
+  ): Promise<Duplex> {
     const { hostNetwork = true, offline } = task.spec;
     if (hostNetwork) return connectPort(port);
     const failure = (reason: string): ApiError =>
       new ApiError('ServiceUnavailable', `failed to connect to port ${port}: ${reason}`);
     if (address === undefined) throw failure(`the network of task ${task.metadata.name} is not set up yet`);
+    const cid = triesLoopback && task.spec.runtimeHandler ? containers.map(liveCid).find(Boolean) : undefined;
+    const inSandbox = cid && (await this.#options.runtime.connectInside?.(cid, port));
+    if (inSandbox) return inSandbox;
     const network = triesLoopback ? this.#options.networkOf?.(uid) : undefined;
     const inside = network === undefined ? undefined : await this.#loopback.connect(network, port);
     if (inside) return forwardable(inside);

@@ -1,13 +1,12 @@
 // @module-tag ci
 /** Runs tasks under the real gVisor, in a namespace that requires it. */
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Task } from '../../api/kinds/resources.ts';
 import { sandboxProblem } from '../../nodeagent/runtime/oci/runtimes/gvisor.ts';
 import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { needs, type Prerequisite, program } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
+import { sandboxSteps, shell, untilStopped } from './sandbox-steps.ts';
 
 const cluster = new LocalCluster('gvisor');
 /** Debian's runsc supports only this handler on every kernel. */
@@ -23,36 +22,13 @@ const workingSandbox: Prerequisite = {
   isOptional: readFileSync('/proc/cpuinfo', 'utf8').includes('amx_tile'),
 };
 
-async function apply(kind: string, name: string, fields: object, apiVersion = 'v1'): Promise<void> {
-  const file = join(cluster.directory, 'manifest.json');
-  writeFileSync(
-    file,
-    JSON.stringify({ apiVersion, kind, metadata: { name, labels: { app: name } }, ...fields }),
-  );
-  await cluster.succeed('apply', '-f', file);
-}
-
-const shell = (name: string, script: string, fields: object = {}) => ({
-  name,
-  image: 'busybox',
-  imagePullPolicy: 'Never',
-  command: ['sh', '-c', script],
-  ...fields,
-});
 // With Debian 12's runsc-hostinet, a blocking read of a socket fails. `nc` and `read -t` poll before they read.
 const readRequest = 'while read -t 60 line; do echo "$line"; case "$line" in ?) break; esac; done';
 const serve = `nc -ll -p 8080 -e sh -c '${readRequest} | httpd -i -h /www'`;
 const get = (peer: string): string => `printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 20 ${peer} | grep hello`;
-const untilStopped = 'trap "exit 0" TERM; sleep 9999 & wait';
-const output = async (...args: string[]): Promise<string> => (await cluster.succeed(...args)).stdout;
+const { apply, output, expectContainers } = sandboxSteps(cluster);
 const inWeb = (script: string): Promise<string> =>
   output('exec', 'web', '-c', 'client', '--', 'sh', '-c', script);
-const statusOf = async (name: string) => (await cluster.json<Task>('get', 'task', name)).status;
-const expectContainers = (name: string, containers: object[]): Promise<void> =>
-  eventuallyPasses(async () => {
-    const status = await statusOf(name);
-    expect(status.containerStatuses, JSON.stringify(status)).toMatchObject(containers);
-  });
 
 async function startWeb(): Promise<void> {
   const volumeMounts = [{ name: 'pages', mountPath: '/www' }];

@@ -13,6 +13,7 @@
 import { chmodSync, constants, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { open, readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import type { Duplex } from 'node:stream';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { ifMissing } from '../../../lib/errors.ts';
@@ -353,6 +354,10 @@ export class OciRuntime implements Runtime {
     const resize = ({ rows, columns }: TerminalSize): Promise<void> =>
       this.#control(cid, `1 ${rows} ${columns}\n`);
     return attachBy(stdin ? line : undefined, tty ? resize : async () => {});
+  }
+
+  connectInside(cid: string, port: number): Promise<Duplex | undefined> {
+    return this.#programOf(cid).connectInside(this.#container(cid), port);
   }
 
   reopenLog(cid: string): Promise<void> {

@@ -8,6 +8,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { access, constants, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import type { Duplex } from 'node:stream';
 import type { Container } from '../../../../api/kinds/tasks/task-container.ts';
 import type { TaskSpec } from '../../../../api/kinds/tasks/task-schema.ts';
 import type { MachineSize } from '../../../../api/kinds/tasks/virtual-machine.ts';
@@ -164,6 +165,11 @@ export abstract class RuntimeProgram {
 
   /** Returns the command line of an interactive exec. */
   abstract exec(container: OciContainer, params: ExecParams): Promise<ExecCommandLine>;
+
+  /** Implements `Runtime.connectInside`. */
+  async connectInside(_container: OciContainer, _port: number): Promise<Duplex | undefined> {
+    return undefined;
+  }
 
   /** Returns the ID of the container whose host process and cgroup run this container. By default, that is itself. */
   hostOf({ cid }: OciContainer): string {

@@ -4,6 +4,7 @@
  *
  *   create   creates a container, and leaves a process that relays its streams and exits with its exit code
  *   exec     runs a command in a container, and relays its streams
+ *   connect  relays its streams to a port on the task's loopback interface; writes to descriptor 3 once connected
  *   clock    waits until the guest answers, and sets its time
  *
  * The guest's runc executes any other command. The program ends with exit code 137 if the machine does.
@@ -64,9 +65,16 @@ sub next_frame {
   return @frame;
 }
 
+sub start {
+  request(@_);
+  my ($type, $message) = next_frame();
+  fail($message, 255) if $type ne 'S';
+}
+
 sub relay_output {
   while (my ($type, $payload) = next_frame()) {
     write_all($type eq 'O' ? \*STDOUT : \*STDERR, $payload) if $type eq 'O' || $type eq 'E';
+    fail($payload, 255) if $type eq 'N';
     next if $type ne 'X';
     my ($code, $saw_oom_kill) = unpack('C C', $payload);
     write_file($option{'oom-file'}, '') if $saw_oom_kill && $option{'oom-file'};
@@ -115,9 +123,7 @@ sub run_process {
   my $input = $is_terminal ? 'terminal' : -c STDIN ? 'none' : 'pipe';
   make_raw(\*STDIN) if $option{tty};
   send_frame($guest, 'F', read_file($option{process} // "$option{bundle}/config.json"));
-  request($verb, $ARGV[0], $input);
-  my ($type, $message) = next_frame();
-  fail($message, 255) if $type ne 'S';
+  start($verb, $ARGV[0], $input);
   my $terminal = $option{'console-socket'} && terminal_for_conmon();
   my $pid = $verb eq 'create' ? forked() : $$;
   write_file($option{'pid-file'}, $pid) if $pid;
@@ -131,6 +137,10 @@ sub run_process {
 
 if ($verb eq 'create' || $verb eq 'exec') {
   run_process();
+} elsif ($verb eq 'connect') {
+  start($verb, @ARGV);
+  write_all(opened('>&=', 3), '+');
+  in_background(sub { relay_input(0) });
 } elsif ($verb eq 'clock') {
   syscall($gettimeofday, my $now = "\0" x 16, 0);
   request('clock', unpack('q q', $now));

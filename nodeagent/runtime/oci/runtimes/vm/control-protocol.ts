@@ -4,9 +4,9 @@
  *
  *   to the guest     F  a file for the request      R  the request's words, each followed by NUL
  *                    I  input; empty at its end     W  the terminal's size
- *   from the guest   S  the process exists          O, E  its standard output and standard error
+ *   from the guest   S  the process or connection exists     O, E  its standard output and standard error
  *                    X  its exit code, and whether the kernel killed one of the container's processes for lack of memory
- *                    N  why the process could not be created
+ *                    N  why the request failed
  *
  * The node resets a connection instead of closing it, so that the guest notices that even behind unread input. The guest
  * then kills the request's processes.

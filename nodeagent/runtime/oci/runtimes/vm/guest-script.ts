@@ -22,7 +22,7 @@ export const guestPaths = {
 export const guestScript: string = String.raw`${sharedPerl}
 my ($adjtimex, $settimeofday, $gettimeofday, $mount, $umount2, $unshare) = (159, 164, 96, 165, 166, 272);
 my ($CLONE_NEWIPC, $CLONE_NEWPID, $PR_SET_CHILD_SUBREAPER, $TIOCSWINSZ) = (0x8000000, 0x20000000, 36, 0x5414);
-my ($MS_NOSUID_NODEV, $MNT_DETACH, $WNOHANG, $ADJ_OFFSET_SINGLESHOT) = (6, 2, 1, 0x8001);
+my ($MS_NOSUID_NODEV, $MNT_DETACH, $WNOHANG, $ADJ_OFFSET_SINGLESHOT, $AF_INET6, $SHUT_WR) = (6, 2, 1, 0x8001, 10, 1);
 %ENV = (PATH => '/bin');
 
 sub mount_new {
@@ -145,6 +145,8 @@ sub run_process {
       or die "console: $!\n";
     push @flags, "--console-socket=$directory/console";
   }
+  # The kernel mounts a volume on first use. If runc did that in a container's namespace, each would have its own mount.
+  stat "$_/." for read_file("$directory/config.json") =~ m|"source":"(${guestPaths.share}/volumes/[^"]+)"|g;
   my ($reader, $writer) = $input eq 'pipe' ? new_pipe() : opened('<', '/dev/null');
   syscall($prctl, $PR_SET_CHILD_SUBREAPER, 1);
   my ($runc, %streams) = start_runc($reader, $verb, @flags, "--pid-file=$directory/pid", $cid);
@@ -166,12 +168,33 @@ sub run_process {
   return relay_output($node, read_file("$directory/pid"), %streams);
 }
 
+# Connects the node to a port on the task's loopback interface.
+sub relay_port {
+  my ($node, $port) = @_;
+  enter(opened('<', '${guestPaths.namespaces}/net'));
+  my $server;
+  for my $address (inet_address('127.0.0.1', $port), pack('S n x19 C x4', $AF_INET6, $port, 1)) {
+    last if socket($server, unpack('S', $address), $SOCK_STREAM, 0) && connect($server, $address);
+    undef $server;
+  }
+  $server or die "connection refused\n";
+  setsockopt($server, $IPPROTO_TCP, $TCP_NODELAY, 1);
+  send_frame($node, 'S', '');
+  in_background(sub { relay_input($node, $server); shutdown($server, $SHUT_WR) });
+  until ((poll_for(-1, fileno $node, 0, fileno $server, $POLLIN))[0]) {
+    sysread($server, my $bytes, $chunk_bytes) or last;
+    send_frame($node, 'O', $bytes);
+  }
+  return 0;
+}
+
 sub answer {
   my ($node, $directory, $verb, @words) = @_;
   if ($verb eq 'clock') {
     set_clock(@words);
     return 0;
   }
+  return relay_port($node, @words) if $verb eq 'connect';
   return run_process($node, $directory, $verb, @words) if $verb eq 'create' || $verb eq 'exec';
   my $code = relay_output($node, start_runc(opened('<', "$directory/config.json"), $verb, @words));
   # The node can free a container's files only after the guest has unmounted them.

@@ -15,6 +15,7 @@ import { runCommand } from '../../../../command.ts';
 import { containerSecurity } from '../../../../task/container-security.ts';
 import type { ContainerSpec } from '../../../runtime.ts';
 import type { DeviceParts, Mount } from '../../device-edits.ts';
+import { mountMapped } from '../../id-mapping.ts';
 import type { SeccompProfile } from '../../seccomp-profile.ts';
 import { connectGuest, type GuestNetwork } from './guest-network.ts';
 import { guestPaths } from './guest-script.ts';
@@ -102,15 +103,19 @@ export async function prepareHypervisor(
     await runCommand('mknod', ['-m', '600', join(own, name), 'c', `${major}`, `${minor}`]);
     await chown(join(own, name), owner, owner);
   }
+  // runc executes itself through an overlay, which opens files with O_NOATIME. Only a file's owner may do that.
+  const root = join(system, 'root');
+  if (userRange) await mountMapped(userRange, [{ source: root, target: root }]);
   const modules = `lib/modules/${kernel.version}`;
   const mounts = [
     tmpfs('/run', '755'),
     tmpfs('/var/run', '755'),
     tmpfs('/export', '700'),
-    bind(join(system, 'root'), exportRoot, 'ro'),
+    bind(root, exportRoot, 'ro'),
     bind(join(kernel.moduleRoot, modules), join(exportRoot, modules), 'ro'),
     bind(shared.directory, join(exportRoot, guestPaths.share), 'ro', 'rslave'),
-    bind(system, '/vm/system', 'ro'),
+    bind(join(system, 'boot'), '/vm/boot', 'ro'),
+    bind(join(system, 'client.pl'), '/vm/client.pl', 'ro'),
     bind(join(own, 'console.log'), consoleLog),
     ...devices.map(([name, [path]]) => bind(join(own, name), path)),
   ];
@@ -194,7 +199,7 @@ function script({ virtiofsd }: Installation, qemuId: number): string {
 (setpriv --securebits=+no_setuid_fixup ${daemon.map(shellWord).join(' ')} -o log_level=warn; kill 1) &
 until [ -S ${socket} ]; do kill -0 $! 2>/dev/null || exit; sleep 0.01; done
 chown ${qemuId} ${socket}
-while sleep 60; do perl /vm/system/client.pl clock; done &
+while sleep 60; do perl /vm/client.pl clock; done &
 exec setpriv --reuid=${qemuId} --regid=${qemuId} --clear-groups --bounding-set=-all "$@"`;
 }
 
@@ -218,7 +223,7 @@ export function qemuFlags(
       : ['-accel', 'tcg,tb-size=48', '-cpu', 'Westmere-v1,+rdrand']),
     // virtiofsd reads and writes the guest's memory.
     ...['-object', `memory-backend-memfd,id=memory,size=${memory},share=on`],
-    ...['-kernel', '/vm/system/boot/vmlinuz', '-initrd', '/vm/system/boot/initramfs'],
+    ...['-kernel', '/vm/boot/vmlinuz', '-initrd', '/vm/boot/initramfs'],
     ...['-append', kernelFlags.join(' '), '-global', 'virtio-mmio.force-legacy=false'],
     ...['-chardev', `socket,id=export,path=${socket}`],
     ...['-device', `vhost-user-fs-device,chardev=export,tag=${exportTag}`],

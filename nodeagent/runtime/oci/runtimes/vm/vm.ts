@@ -7,6 +7,7 @@
  */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import type { Duplex } from 'node:stream';
 import { sandboxProblemOf } from '../../../../../api/kinds/tasks/sandbox-restrictions.ts';
 import {
   isVirtualMachine,
@@ -20,6 +21,7 @@ import { doublingInterval, poll } from '../../../../../lib/poll.ts';
 import type { BoundedOutcome } from '../../../../bounded-command.ts';
 import { readIfExists } from '../../../../cgroup/cgroup-files.ts';
 import type { CommandOptions, CommandOutcome } from '../../../../command.ts';
+import { connectThrough } from '../../../../probes/dial.ts';
 import { isRootless } from '../../../../rootless.ts';
 import { tryStartCommand } from '../../../../start-command.ts';
 import { type ProcessId, signalProcess } from '../../../process-id.ts';
@@ -69,6 +71,7 @@ export const virtualMachine: RuntimeType = {
 const bootTimeoutMs = 120_000;
 /** How long a guest may take to kill or delete a container, before the node kills the machine. */
 const endTimeoutMs = 30_000;
+const connectTimeoutMs = 5000;
 
 /** The only container without a `holder` is the holder itself, which the node's runc runs. */
 class VirtualMachines extends Runc {
@@ -111,11 +114,7 @@ class VirtualMachines extends Runc {
 
   override async createCommand(container: OciContainer): Promise<CreateCommand> {
     if (!container.holder) return super.createCommand(container);
-    const flags = [
-      clientOf(container),
-      `--root=${machinePid(container)}`,
-      `--oom-file=${oomFile(container)}`,
-    ];
+    const flags = [...clientFlags(container), `--oom-file=${oomFile(container)}`];
     return { runc: await findTool('perl'), runcFlags: flags };
   }
 
@@ -190,16 +189,25 @@ class VirtualMachines extends Runc {
     };
   }
 
+  override connectInside(container: OciContainer, port: number): Promise<Duplex | undefined> {
+    const relay = {
+      command: 'perl',
+      args: [...clientFlags(container), 'connect', `${port}`],
+      peer: `port ${port}`,
+    };
+    const giveUp = new AbortController();
+    const limit = systemClock.after(connectTimeoutMs, () => giveUp.abort());
+    return connectThrough(relay, giveUp.signal)
+      .catch(() => undefined)
+      .finally(() => limit.cancel());
+  }
+
   override hostOf({ cid, holder }: OciContainer): string {
     return holder ?? cid;
   }
 
   #ask(container: OciContainer, words: readonly string[], options?: CommandOptions): Promise<CommandOutcome> {
-    return tryStartCommand(
-      'perl',
-      [clientOf(container), `--root=${machinePid(container)}`, ...words],
-      options,
-    );
+    return tryStartCommand('perl', [...clientFlags(container), ...words], options);
   }
 
   async #problemWith(
@@ -216,6 +224,10 @@ const holderDirectory = ({ cid, holder, runDirectory }: OciContainer): string =>
   join(dirname(runDirectory), holder ?? cid);
 const machineDirectory = (container: OciContainer): string => join(holderDirectory(container), 'vm');
 const clientOf = (container: OciContainer): string => join(machineDirectory(container), 'system/client.pl');
+const clientFlags = (container: OciContainer): string[] => [
+  clientOf(container),
+  `--root=${machinePid(container)}`,
+];
 const oomFile = ({ runDirectory }: OciContainer): string => join(runDirectory, 'guest-oom');
 
 /** Returns the PID of the machine's QEMU, or -1 if that has ended. */
