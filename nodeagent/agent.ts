@@ -72,7 +72,7 @@ export class NodeAgent {
   readonly bound = (): readonly Task[] => this.#tasks.cache.list();
   readonly #runners = new Map<string, TaskRunner>();
   readonly #startSlots = new InFlightLimit(parallelStarts);
-  /** A separate start limit for sandboxed tasks (gVisor), which can take many seconds to boot under a low CPU limit. */
+  /** A separate start limit for sandboxed tasks, which can take many seconds to boot under a low CPU limit. */
   readonly #bootSlots = new InFlightLimit(parallelStarts);
   readonly #reports: TaskReports;
   readonly #deferred: Loop;

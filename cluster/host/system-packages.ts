@@ -10,7 +10,7 @@ export const packagesScript = join(packageRoot, 'cluster/system-packages.sh');
 
 /** Returns the package sets that the values of `--agent-flag` call for. */
 export function packagesOfAgentFlags(flags: readonly string[] = []): string[] {
-  const handlers = flags.flatMap((flag) => /^-*runtime-handlers=(.*)/.exec(flag)?.[1]?.split(',') ?? []);
+  const handlers = flags.flatMap((flag) => /^runtime-handlers=(.*)/.exec(flag)?.[1]?.split(',') ?? []);
   return handlers.some((entry) => isVirtualMachine(entry.split('=')[0]?.trim())) ? ['vm'] : [];
 }
 

@@ -118,7 +118,7 @@ export class CpuPool {
   }
 }
 
-/** Returns the cpuset of each live container. A sandboxed task (gVisor) gets one cpuset, the union of them all. */
+/** Returns the cpuset of each live container. A sandboxed task gets one cpuset, the union of them all. */
 function cpusetsOf({ uid, task, containers }: TaskRecord, shared: string): { cid: string; wanted: string }[] {
   const live = containers.flatMap((container) => {
     const cid = liveCid(container);

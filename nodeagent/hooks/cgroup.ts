@@ -43,7 +43,7 @@ export function taskCgroup(
   return `${isBuildTask(task.spec) ? buildCgroupOf(cgroupParent) : cgroupParent}/${uid}`;
 }
 
-/** Returns the cgroup in which a container runs. In a sandbox (gVisor), all containers share the sandbox's cgroup. */
+/** Returns the cgroup in which a container runs. In a sandbox, all containers share the sandbox's cgroup. */
 export function containerCgroup(
   node: Pick<NodeFacts, 'cgroupParent'>,
   record: Pick<TaskRecord, 'uid' | 'task'>,

@@ -6,7 +6,7 @@ export function pauseCommand(programs: string): string[] {
   return [`${programs}/sh`, '-c', `while :; do ${programs}/sleep 2147483647 & wait $!; done`];
 }
 
-/** Returns the ID of the container that owns a task's shared PID namespace or gVisor sandbox. */
+/** Returns the ID of the container that owns a task's shared PID namespace or its sandbox. */
 export function holderId(taskUid: string): string {
   return `${taskUid}-holder`.toLowerCase();
 }

@@ -286,7 +286,7 @@ export class UsageSampler {
         const { life } = container;
         if (life.state !== 'running') continue;
         const { cid, startedAtMs: beganAtMs } = life;
-        // If all containers share one cgroup, as under gVisor, report its usage under the first container.
+        // If all containers share one cgroup, as in a sandbox, report its usage under the first container.
         const path = container === first ? containerCgroup(this.#options, record, cid) : `${group}/${cid}`;
         const part = { key: cid, group: path, beganAtMs };
         this.#measure(containers, this.#containers, part, container === first ? network : {});

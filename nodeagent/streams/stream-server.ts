@@ -28,7 +28,12 @@ import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { logSource } from '../logs/log-source.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { containerSpec, liveCid, containerRecordOf as recordOf, type TaskRecord } from '../task/task-record.ts';
+import {
+  containerSpec,
+  liveCid,
+  containerRecordOf as recordOf,
+  type TaskRecord,
+} from '../task/task-record.ts';
 import { AttachedContainer } from './attached-container.ts';
 import { serveExec } from './exec-session.ts';
 import { LoopbackDialer } from './loopback-dialer.ts';

@@ -145,7 +145,7 @@ export class Resizer {
     const { spec } = this.#record.task;
     const used = node.cgroups?.usage(containerCgroup(node, this.#record, cid)).workingSetBytes ?? 0;
     if (!runtimeTypeOf(spec.runtimeHandler).hasOwnKernel) return used;
-    // gVisor reports only the whole sandbox's usage. Subtract the overhead and the other containers' limits.
+    // The node sees only the whole sandbox's usage. Subtract the overhead and the other containers' limits.
     const { memoryBytes: taskLimit = Infinity } = wholeTaskLimits(spec, node.memoryBytes);
     const { memory: ownLimit = 0 } = resourceAmounts(resources.limits);
     return Math.max(0, used - (taskLimit - ownLimit));

@@ -223,7 +223,7 @@ export const templateSpecFields = {
   schedulerName: withDefault(text('The name of the scheduler that schedules the task.'), defaultScheduler),
   hostNetwork: optional(
     choice(
-      "If true, the task shares its node's IP address and ports. If false, it has its own network namespace and IP address. Defaults to true, unless the namespace forbids host networking or the task runs under gVisor.",
+      "If true, the task shares its node's IP address and ports. If false, it has its own network namespace and IP address. Defaults to true, unless the namespace forbids host networking or the task runs under gVisor or in a virtual machine.",
     ),
   ),
   offline: optional(

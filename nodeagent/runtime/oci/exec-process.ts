@@ -2,7 +2,7 @@
  * An exec command in a container, run as a child process of the agent.
  *
  * Invariant: after `kill` resolves, none of the command's processes remain, except for its children under
- * gVisor. After `exited` resolves, none of its temporary files remain.
+ * gVisor. A virtual machine kills them a moment later. After `exited` resolves, none of its temporary files remain.
  */
 // This module uses child_process instead of the execa library. The command's output is read only later, and
 // execa discards output that has no reader yet.

@@ -39,7 +39,7 @@ export class ProcessHolders {
   readonly #options: ProcessHoldersOptions;
   /**
    * Serializes the creation and deletion of each holder. Different holders do not wait for each other, because
-   * a gVisor sandbox with a low CPU limit takes many seconds to start.
+   * a sandbox with a low CPU limit takes many seconds to start.
    */
   readonly #lock = new KeyedQueue();
 

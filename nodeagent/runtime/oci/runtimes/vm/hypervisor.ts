@@ -8,26 +8,20 @@
  */
 import { chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { MachineSize } from '../../../../../api/kinds/tasks/virtual-machine.ts';
 import { shellWord } from '../../../../../lib/shell-quote.ts';
-import { readIfExists } from '../../../../cgroup/cgroup-files.ts';
 import { runCommand } from '../../../../command.ts';
 import { containerSecurity } from '../../../../task/container-security.ts';
 import type { ContainerSpec } from '../../../runtime.ts';
 import type { DeviceParts, Mount } from '../../device-edits.ts';
 import { mountMapped } from '../../id-mapping.ts';
 import type { SeccompProfile } from '../../seccomp-profile.ts';
-import { connectGuest, type GuestNetwork } from './guest-network.ts';
+import { connectGuest } from './guest-network.ts';
 import { guestPaths } from './guest-script.ts';
-import { exportTag, linkGuestSystem } from './guest-system.ts';
+import { linkGuestSystem } from './guest-system.ts';
 import type { Installation } from './installation.ts';
+import { deviceFlags, machineFlags } from './qemu-flags.ts';
 import { SharedFiles } from './shared-files.ts';
 
-const mebibyte = 2 ** 20;
-/** The part of the RuntimeClass's overhead that the guest's kernel and runc get. QEMU and virtiofsd have the rest. */
-const guestOverheadMiB = 112;
-/** The node's page tables grow with the guest's memory, and count against the task's limit. */
-const guestShare = 0.99;
 /** QEMU's user within the task's range of IDs. */
 const qemuUser = 65_534;
 const devicesByName = { tun: ['/dev/net/tun', 10, 200], kvm: ['/dev/kvm', 10, 232] } as const;
@@ -126,7 +120,11 @@ export async function prepareHypervisor(
     minor,
     access: 'rw',
   }));
-  const qemu = [installation.qemu, ...qemuFlags(machine, { hasKvm, network })];
+  const qemu = [
+    installation.qemu,
+    ...machineFlags(machine, { hasKvm, boot: '/vm/boot' }),
+    ...deviceFlags(network, socket),
+  ];
   return {
     args: ['/bin/sh', '-c', script(installation, userRange ? qemuUser : owner), 'sh', ...qemu],
     devices: { env: ['PATH=/usr/bin:/usr/sbin'], mounts, devices: [], rules, hooks: {} },
@@ -201,46 +199,4 @@ until [ -S ${socket} ]; do kill -0 $! 2>/dev/null || exit; sleep 0.01; done
 chown ${qemuId} ${socket}
 while sleep 60; do perl /vm/client.pl clock; done &
 exec setpriv --reuid=${qemuId} --regid=${qemuId} --clear-groups --bounding-set=-all "$@"`;
-}
-
-export function qemuFlags(
-  { cpus, memoryBytes }: MachineSize,
-  { hasKvm, network }: { hasKvm: boolean; network: Pick<GuestNetwork, 'taps'> },
-): string[] {
-  const memory = `${Math.ceil((memoryBytes * guestShare) / mebibyte) + guestOverheadMiB}M`;
-  const kernelFlags = [
-    ...['console=ttyS0', 'quiet', 'panic=-1', 'reboot=t', 'pci=off', 'cryptomgr.notests', 'no_timer_check'],
-    // Huge pages would make the node provide memory that the guest does not use.
-    'transparent_hugepage=madvise',
-    ...(hasKvm ? [] : emulatedKernelFlags()),
-  ];
-  return [
-    ...['-nodefaults', '-no-user-config', '-no-reboot', '-display', 'none', '-serial', 'stdio'],
-    ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
-    ...['-machine', 'microvm,memory-backend=memory,rtc=on,pit=off,pic=off', '-m', memory, '-smp', `${cpus}`],
-    ...(hasKvm
-      ? ['-accel', 'kvm', '-cpu', 'host']
-      : ['-accel', 'tcg,tb-size=48', '-cpu', 'Westmere-v1,+rdrand']),
-    // virtiofsd reads and writes the guest's memory.
-    ...['-object', `memory-backend-memfd,id=memory,size=${memory},share=on`],
-    ...['-kernel', '/vm/boot/vmlinuz', '-initrd', '/vm/boot/initramfs'],
-    ...['-append', kernelFlags.join(' '), '-global', 'virtio-mmio.force-legacy=false'],
-    ...['-chardev', `socket,id=export,path=${socket}`],
-    ...['-device', `vhost-user-fs-device,chardev=export,tag=${exportTag}`],
-    ...['-device', 'virtio-balloon-device,free-page-reporting=on'],
-    ...network.taps.flatMap(({ name, mac }) => [
-      ...['-netdev', `tap,id=${name},ifname=${name},script=no,downscript=no`],
-      ...['-device', `virtio-net-device,netdev=${name},mac=${mac}`],
-    ]),
-  ];
-}
-
-/**
- * An emulated guest reads the node's time stamp counter. On a busy node it fails to measure that counter's frequency,
- * and never boots, so it gets the frequency from the node, where BogoMIPS is twice the value in MHz.
- */
-function emulatedKernelFlags(): string[] {
-  const bogomips = Number(/^bogomips\s*: (\S+)/m.exec(readIfExists('/proc/cpuinfo'))?.[1]);
-  // An emulated processor does not speculate, so it needs no mitigations.
-  return [`tsc_early_khz=${Math.round(bogomips * 500)}`, 'tsc=reliable', 'mitigations=off'];
 }
