@@ -35,12 +35,16 @@ export function admitRuntimeClass(call: Call, task: AnyObject): void {
   call.warnings.push(...(sandboxOf(runtimeClass.handler)?.warnings(spec, 'spec') ?? []));
 }
 
-/** Throws ApiError Invalid if the runtime of the task cannot run a new ephemeral container. */
-export function admitDebugContainers({ backend, served }: Call, task: AnyObject): void {
-  // Read the stored Task, because `runtimeHandler` is not a field of a Pod.
+/** Returns the handler of an existing task. The object of a request may be a Pod, which has no such field. */
+export function storedHandler({ backend }: Call, task: AnyObject): string | undefined {
   const stored = backend.cache.kind(names.Task).get(keyOf(task))?.parse().spec as TaskSpec | undefined;
-  const causes = unsupportedFields(stored?.runtimeHandler, { spec: task.spec as TaskSpec, path: 'spec' });
-  if (causes.length > 0) throw invalidError(served.kind, task.metadata.name, causes);
+  return stored?.runtimeHandler;
+}
+
+/** Throws ApiError Invalid if the runtime of the task cannot run a new ephemeral container. */
+export function admitDebugContainers(call: Call, task: AnyObject): void {
+  const causes = unsupportedFields(storedHandler(call, task), { spec: task.spec as TaskSpec, path: 'spec' });
+  if (causes.length > 0) throw invalidError(call.served.kind, task.metadata.name, causes);
 }
 
 /** Warns about a template's RuntimeClass. Nothing is rejected, because the class may be created later. */

@@ -29,6 +29,7 @@ import { formatAmount, largerAmounts, type ResourceAmounts } from '../../meta/qu
 import { admit } from '../admission/admission.ts';
 import { admitResizeInQueue } from '../admission/queue-use.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
+import { storedHandler } from '../admission/runtime-class.ts';
 import { trackUpdate } from '../apply/tracking.ts';
 import { type Call, keyOfCall } from '../call.ts';
 import { decodeJson } from '../http/decode-body.ts';
@@ -109,7 +110,10 @@ function decideResize(
   const next = asTask(structuredClone(old));
   next.spec = withResources(before.spec, asTask(proposed).spec);
   const isUnit = before.spec.reservation !== undefined;
-  const causes = isUnit ? [] : resizeCauses(next.spec, before.spec);
+  const runtimeHandler = before.spec.runtimeClassName && storedHandler(call, old);
+  const causes = isUnit
+    ? []
+    : resizeCauses(next.spec, { ...before.spec, ...(runtimeHandler && { runtimeHandler }) });
   if (causes.length > 0) throw invalidError(kind, before.metadata.name, causes);
   validateObject(call.served, next);
   admit(call, next, old);
