@@ -13,8 +13,8 @@ import { conditionEntries } from './conditions.ts';
 import { metadataEntries, valueEntries } from './generic.ts';
 import { recommendationEntries } from './job-recommendation.ts';
 import { notificationEntries } from './notifications.ts';
-import { type Entry, line, section, timestampWithAge } from './outline.ts';
-import { amounts } from './task.ts';
+import { type Entry, line, optionalSection, section, timestampWithAge } from './outline.ts';
+import { resourceLines } from './task.ts';
 
 /** The maximum number of tasks listed. The rest are shown as a count. */
 const maxTasks = 50;
@@ -71,7 +71,7 @@ function batchEntries({ spec, status }: Job, nowMs: number): Entry[] {
 }
 
 function templateEntries({ spec: { template } }: Job): Entry[] {
-  const { containers, ...rest } = template.spec;
+  const { containers, resources: shared, ...rest } = template.spec;
   const containerEntries = containers.map(
     ({ name, image, command = [], args = [], resources, ports = [] }): Entry => ({
       key: name,
@@ -81,12 +81,15 @@ function templateEntries({ spec: { template } }: Job): Entry[] {
         ...(ports.length === 0
           ? []
           : line('Ports', ports.map(({ containerPort }) => containerPort).join(', '))),
-        ...line('Requests', amounts(resources.requests)),
-        ...line('Limits', amounts(resources.limits)),
+        ...resourceLines(resources),
       ],
     }),
   );
-  return [...valueEntries(rest), ...section('Containers', containerEntries)];
+  return [
+    ...valueEntries(rest),
+    ...optionalSection('Shared resources', resourceLines(shared)),
+    ...section('Containers', containerEntries),
+  ];
 }
 
 /**

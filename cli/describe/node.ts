@@ -6,7 +6,14 @@ import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-re
 import { expectedNodeUsage, schedulableCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { formatAmount, type ResourceAmounts, resourceAmounts, sumAmounts } from '../../api/meta/quantity.ts';
+import { taskLimits, taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import {
+  formatAmount,
+  type ResourceAmounts,
+  resourceAmounts,
+  resourceList,
+  sumAmounts,
+} from '../../api/meta/quantity.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries } from './generic.ts';
@@ -45,7 +52,7 @@ function holdsResources({ status }: Task): boolean {
 
 function allocatedEntries({ status }: Node, tasks: readonly Task[]): Entry[] {
   const requested = sumAllocatedResources(tasks);
-  const limited = limitsOf(tasks);
+  const limited = sumAmounts(tasks.map(({ spec }) => taskLimits(spec)));
   const allocatable = { ...resourceAmounts(status.allocatable), ...schedulableCapacity(status) };
   const expected: ResourceAmounts = status.reclaimable ? expectedNodeUsage(requested, status) : {};
   const names = Object.keys(allocatable).filter((name) => name !== 'pods');
@@ -61,11 +68,6 @@ function allocatedEntries({ status }: Node, tasks: readonly Task[]): Entry[] {
   return [{ key: 'Allocated', rows: [header, ...rows, ...count] }];
 }
 
-function limitsOf(tasks: readonly Task[]): ResourceAmounts {
-  const containers = tasks.flatMap(({ spec }) => spec.containers);
-  return sumAmounts(containers.map(({ resources }) => resourceAmounts(resources.limits)));
-}
-
 function share(name: string, amount: number, of: number): string {
   return `${formatAmount(name, amount)} (${percent(amount, of)})`;
 }
@@ -79,7 +81,8 @@ function taskEntries(tasks: readonly Task[], nowMs: number): Entry[] {
   const rows = tasks.map((task) => {
     const { metadata, spec, status } = task;
     const health = healthOf(task, { nowMs });
-    const requests = spec.containers.map(({ resources }) => amounts(resources.requests) ?? '').join('; ');
+    const { pods: _one, ...total } = taskRequests(spec);
+    const requests = amounts(resourceList(total)) ?? '';
     return [
       metadata.namespace ?? '',
       metadata.name,

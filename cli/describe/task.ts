@@ -24,6 +24,7 @@ export function describeTask(task: Task, nowMs: number): Entry[] {
     ...line('Reason', status.reason),
     ...line('Message', status.message),
     ...pendingEntries(status.pending, nowMs),
+    ...optionalSection('Shared resources', resourceLines(spec.resources)),
     ...optionalSection('Init containers', containerEntries(task, spec.initContainers ?? [], nowMs)),
     ...section('Containers', containerEntries(task, spec.containers, nowMs)),
     ...conditionEntries(status.conditions, nowMs),
@@ -98,9 +99,12 @@ function containerLines(container: Container, status: ContainerStatus | undefine
     ...line('Ready', status?.ready ?? false),
     ...line('Restarts', status?.restartCount ?? 0),
     ...line('Process id', status?.pid),
-    ...line('Requests', amounts(resources.requests)),
-    ...line('Limits', amounts(resources.limits)),
+    ...resourceLines(resources),
   ];
+}
+
+export function resourceLines({ requests, limits }: Container['resources'] = {}): Entry[] {
+  return [...line('Requests', amounts(requests)), ...line('Limits', amounts(limits))];
 }
 
 function stateEntries(key: string, state: ContainerState | undefined, nowMs: number): Entry[] {

@@ -11,7 +11,8 @@ import { Node, Task } from '../../api/kinds/resources.ts';
 import { expectedNodeUsage, reclaimedResourceNames } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { diskBandwidth, networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import { gpuCount } from '../../api/kinds/tasks/task-accounting.ts';
-import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { containerTotals, taskRequests, usageCeiling } from '../../api/kinds/tasks/task-request.ts';
+import type { SizedSpec } from '../../api/kinds/tasks/task-resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -153,30 +154,31 @@ function taskLines(metrics: Metrics, task: Task | undefined, options: TopOptions
   }));
   const all: Container[] = [...(task?.spec.containers ?? []), ...(task?.spec.initContainers ?? [])];
   const running = all.filter((container) => used.some((each) => each.name === container.name));
+  const { resources } = task?.spec ?? {};
   const lead = options.allNamespaces ? [namespace, name] : [name];
   if (!options.containers) {
     const usage = sumAmounts(used.map((each) => each.usage));
     const gpus = metrics.gpus ?? (task && unmeasuredGpus(taskRequests(task.spec)));
-    return [{ name, usage, cells: [...lead, ...shares(usage, running)], gpus }];
+    return [{ name, usage, cells: [...lead, ...shares(usage, { containers: running, resources })], gpus }];
   }
   return used.map(({ name: container, usage }) => {
     const own = running.filter((each) => each.name === container);
-    return { name, usage, cells: [...lead, container, ...shares(usage, own)] };
+    return {
+      name,
+      usage,
+      cells: [...lead, container, ...shares(usage, { containers: own, resources }, 'container')],
+    };
   });
 }
 
-function shares(usage: ResourceAmounts, containers: readonly Container[]): string[] {
-  const requests = sumAmounts(containers.map(({ resources }) => resourceAmounts(resources.requests)));
-  const limits = containers.map(({ resources }) => resourceAmounts(resources.limits));
-  return ['cpu', 'memory'].flatMap((resource) => {
-    // If any container has no limit, the task as a whole has none.
-    const limit = limits.every((each) => each[resource]) ? sumAmounts(limits)[resource] : undefined;
-    return [
-      amountText(resource, usage),
-      shareText(usage[resource], requests[resource]),
-      shareText(usage[resource], limit),
-    ];
-  });
+/** A task's limit also bounds each of its containers, but its request is not theirs. */
+function shares(usage: ResourceAmounts, spec: SizedSpec, of: 'task' | 'container' = 'task'): string[] {
+  const requests = of === 'task' ? taskRequests(spec) : containerTotals(spec, 'requests');
+  return ['cpu', 'memory'].flatMap((resource) => [
+    amountText(resource, usage),
+    shareText(usage[resource], requests[resource]),
+    shareText(usage[resource], usageCeiling(spec, resource)),
+  ]);
 }
 
 async function readMetrics(

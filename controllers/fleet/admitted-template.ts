@@ -46,6 +46,7 @@ function withPolicyValues(spec: Spec, admitted: Spec): Spec {
     ...spec,
     runtimeClassName: admitted.runtimeClassName,
     hostNetwork: admitted.hostNetwork,
+    resources: admitted.resources,
     containers: spec.containers.map(withValues),
     initContainers: spec.initContainers?.map(withValues),
     volumes: spec.volumes?.map(

@@ -5,8 +5,7 @@
  */
 
 import type { Task } from '../../api/kinds/resources.ts';
-import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
-import type { Container } from '../../api/kinds/tasks/task-spec.ts';
+import { containerTotals } from '../../api/kinds/tasks/task-request.ts';
 import { inlineSourcesOf } from '../../api/kinds/tasks/volume-types/volume-types.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { DiskUsage } from '../stats/disk-usage.ts';
@@ -37,10 +36,7 @@ function overVolume({ record, volumes }: StorageUsage): string | undefined {
 
 /** Checks the task's total usage, including volumes, against the combined limits of its containers. */
 function overAll({ record, disk }: StorageUsage): string | undefined {
-  const { containers, initContainers = [] } = record.task.spec;
-  const limited = (all: readonly Container[]): Container[] =>
-    all.map((each) => ({ ...each, resources: { requests: each.resources.limits ?? {} } }));
-  const limits = taskRequests({ containers: limited(containers), initContainers: limited(initContainers) });
+  const limits = containerTotals(record.task.spec, 'limits');
   const [limit, used] = [limits[resource] ?? 0, disk?.usedBytes ?? 0];
   if (limit === 0 || used <= limit) return undefined;
   return `Task ephemeral local storage usage exceeds the total limit of its containers: limit ${formatBytes(limit)}, used ${formatBytes(used)}`;

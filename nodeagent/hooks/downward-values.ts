@@ -4,6 +4,7 @@
  */
 import { availableParallelism } from 'node:os';
 import type { FieldRef, ResourceFieldRef } from '../../api/kinds/tasks/task-downward.ts';
+import { effectiveLimit } from '../../api/kinds/tasks/task-resources.ts';
 import { formatBytes, parseQuantity } from '../../api/meta/quantity.ts';
 import { allAddresses } from '../network/ip-family.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
@@ -54,12 +55,13 @@ export function resourceValue(
   if (!container) throw new Error(`the task has no container named ${name}`);
   const [part, kind = ''] = resource.split('.');
   const { requests = {}, limits = {} } = container.resources;
-  const amount = part === 'requests' ? (requests[kind] ?? '0') : (limits[kind] ?? nodeAmount(kind, node));
+  const limit = effectiveLimit(task.spec, container, kind)?.amount ?? limits[kind];
+  const amount = part === 'requests' ? (requests[kind] ?? '0') : (limit ?? nodeAmount(kind, node));
   const unit = parseQuantity(divisor).nano;
   return `${(parseQuantity(amount).nano + unit - 1n) / unit}`;
 }
 
-/** Returns the node's capacity, which is the effective limit of a container that sets none. */
+/** Returns the node's capacity, which is the effective limit if neither the container nor its task sets one. */
 function nodeAmount(kind: string, { memoryBytes }: ValueNode): string {
   if (kind === 'cpu') return `${availableParallelism()}`;
   return kind === 'memory' ? formatBytes(memoryBytes) : '0';

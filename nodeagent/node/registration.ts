@@ -5,9 +5,9 @@
  * Invariant: a deleted Node is not registered again until its agent restarts or a user recreates the object.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { featureAnnotations } from '../../api/kinds/nodes/agent-features.ts';
 import { gpusHealthyCondition } from '../../api/kinds/nodes/gpus.ts';
 import { Node } from '../../api/kinds/resources.ts';
-import { nameLookupAnnotations } from '../../api/kinds/services/task-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
@@ -153,7 +153,7 @@ export class Registration {
     const { client, identity, logger } = this.#options;
     const parts = Object.entries(missingNodeFields(node, identity) ?? {});
     parts.push(['metadata', { labels: changedGpuLabels(node, identity, state) }]);
-    const annotations = nameLookupAnnotations(identity.nodeInfo.kubeletVersion, node);
+    const annotations = featureAnnotations(identity.nodeInfo.kubeletVersion, node);
     if (annotations) parts.push(['metadata', { annotations }]);
     for (const [key, value] of Object.entries(state.annotations ?? {}))
       if (node.metadata.annotations?.[key] !== value)
@@ -177,7 +177,7 @@ export class Registration {
 
   async #register(): Promise<Node> {
     const { client, identity, logger } = this.#options;
-    const annotations = nameLookupAnnotations(identity.nodeInfo.kubeletVersion);
+    const annotations = featureAnnotations(identity.nodeInfo.kubeletVersion);
     const metadata = {
       name: identity.name,
       labels: nodeLabels(identity),

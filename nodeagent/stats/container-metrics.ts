@@ -300,7 +300,11 @@ function rowsOf(task: TaskUsage, machine: Machine): Row[] {
     measured: container.measured,
     details: machine.detailsOf(record, life.cid),
     // During a resize, the spec has the desired resources and `life` has the applied ones.
-    limits: containerLimits({ ...spec, resources: life.resources ?? spec.resources }, machine.memoryBytes),
+    limits: containerLimits(
+      { ...spec, resources: life.resources ?? spec.resources },
+      machine.memoryBytes,
+      record.task.spec,
+    ),
     container,
   }));
   const limits = wholeTaskLimits(record.task.spec, machine.memoryBytes);

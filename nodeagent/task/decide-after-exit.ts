@@ -30,8 +30,12 @@ export function decideAfterExit(
   };
   const warnings: ExitDecision['warnings'] = [];
   const warn = (reason: string, message: string): void => void warnings.push({ reason, message });
-  if (end.reason === 'OOMKilled')
-    warn('OOMKilled', `container ${container.name} used more memory than its limit`);
+  if (end.reason === 'OOMKilled') {
+    const shared = record.task.spec.resources?.limits?.['memory'];
+    const limit =
+      shared === undefined ? 'its limit' : `its own limit or what was left of the task's ${shared}`;
+    warn('OOMKilled', `container ${container.name} used more memory than ${limit}`);
+  }
   // A container that the agent stopped, for example after a failed probe, counts as failed even if it exits
   // with code 0.
   const outcome = { ...termination, exitCode: end.exitCode || (stop ? 1 : 0) };

@@ -4,8 +4,10 @@ import { deployerCommand } from '../../api/kinds/applications/application-names.
 import { isBuilder } from '../../api/kinds/images/builder-task.ts';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { type QosClass, qosClass } from '../../api/kinds/tasks/task-qos.ts';
+import { containerTotals } from '../../api/kinds/tasks/task-request.ts';
+import { effectiveLimit } from '../../api/kinds/tasks/task-resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import { resourceAmounts } from '../../api/meta/quantity.ts';
+import { milliCpu, resourceAmounts, wholeUnits } from '../../api/meta/quantity.ts';
 
 export { qosClass };
 
@@ -30,25 +32,38 @@ const minShares = 2;
 /** The kernel's minimum CFS quota is one millisecond. */
 const minQuotaMicros = 1000;
 
+/** The fields of a task that affect the limits of its containers. */
+type TaskSizes = Pick<TaskSpec, 'containers' | 'initContainers' | 'resources' | 'lent'>;
+
 /**
- * Computes a container's cgroup limits. `qos` is the task's QoS class. By default, the class is computed as
- * if this were the task's only container.
+ * Computes a container's cgroup limits. By default, the container is the only one of its task. As in the kubelet, a
+ * container without a limit gets the task's, so that a program that reads its own cgroup finds one.
  */
 export function containerLimits(
   container: Container,
   nodeMemoryBytes: number,
-  qos: QosClass = qosClass({ containers: [container] }),
+  task: TaskSizes = { containers: [container] },
 ): ContainerLimits {
-  const { resources } = container;
-  const limits = resourceAmounts(resources.limits);
-  const requests = resourceAmounts(resources.requests);
+  const limitOf = (name: string): string | number => effectiveLimit(task, container, name)?.amount ?? 0;
+  const [cpuMilli, memoryBytes] = [milliCpu(limitOf('cpu')), wholeUnits(limitOf('memory'))];
+  const { cpu = cpuMilli, memory = 0 } = resourceAmounts(container.resources.requests);
   return {
-    ...(limits['cpu'] ? { cpuMilli: limits['cpu'] } : {}),
-    cpuShares: cpuShares(requests['cpu'] ?? 0),
-    ...(limits['memory'] ? { memoryBytes: limits['memory'] } : {}),
-    pids: limits['pids'] || defaultPids,
-    oomScoreAdj: expendableScore(container) ?? oomScoreAdj(qos, requests['memory'] ?? 0, nodeMemoryBytes),
+    ...(cpuMilli ? { cpuMilli } : {}),
+    cpuShares: cpuShares(cpu),
+    ...(memoryBytes ? { memoryBytes } : {}),
+    pids: wholeUnits(limitOf('pids')) || defaultPids,
+    oomScoreAdj:
+      expendableScore(container) ??
+      oomScoreAdj(oomQosClass(task), memory + spareMemoryShare(task), nodeMemoryBytes),
   };
+}
+
+/** Returns each container's equal share of the part of the task's memory request that no container requests. */
+function spareMemoryShare(task: TaskSizes): number {
+  const { memory: requested } = resourceAmounts(task.resources?.requests);
+  if (!requested) return 0;
+  const spare = requested - (containerTotals(task, 'requests')['memory'] ?? 0);
+  return Math.floor(Math.max(0, spare) / (task.containers.length + (task.initContainers?.length ?? 0)));
 }
 
 export interface GroupLimits extends Omit<ContainerLimits, 'oomScoreAdj' | 'cpus'> {
@@ -60,22 +75,18 @@ export interface GroupLimits extends Omit<ContainerLimits, 'oomScoreAdj' | 'cpus
  * Returns the QoS class that determines OOM kill order. Tasks running on reclaimed (overcommitted) resources
  * count as BestEffort.
  */
-export function oomQosClass(spec: TaskSpec): QosClass {
+function oomQosClass(spec: TaskSizes): QosClass {
   return spec.lent ? 'BestEffort' : qosClass(spec);
 }
 
 /**
  * Computes the limits of the task's cgroup. The limits must cover every set of containers that run at the
  * same time. Each init container runs together with the sidecars. Later, all main containers run together
- * with the sidecars. The overhead of the task's RuntimeClass raises the limits that exist.
+ * with the sidecars. Task-level resources replace these sums. The overhead of the task's RuntimeClass raises the
+ * limits that exist.
  */
 export function wholeTaskLimits(
-  {
-    containers,
-    initContainers = [],
-    lent,
-    overhead,
-  }: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent' | 'overhead'>,
+  { containers, initContainers = [], resources, lent, overhead }: TaskSizes & Pick<TaskSpec, 'overhead'>,
   nodeMemoryBytes: number,
 ): GroupLimits {
   const limitsOf = (parts: readonly Container[]): GroupLimits =>
@@ -85,6 +96,10 @@ export function wholeTaskLimits(
   const limits = inits
     .map((init) => limitsOf([init, ...sidecars]))
     .reduce(largerLimits, limitsOf([...containers, ...sidecars]));
+  const [requested, shared] = [resourceAmounts(resources?.requests), resourceAmounts(resources?.limits)];
+  if (requested['cpu'] !== undefined) limits.cpuShares = cpuShares(requested['cpu']);
+  if (shared['cpu']) limits.cpuMilli = shared['cpu'];
+  if (shared['memory']) limits.memoryBytes = shared['memory'];
   const { cpu = 0, memory = 0 } = resourceAmounts(overhead);
   if (cpu > 0) limits.cpuShares += cpuShares(cpu);
   if (limits.cpuMilli !== undefined) limits.cpuMilli += cpu;

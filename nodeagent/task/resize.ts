@@ -14,7 +14,7 @@ import { limitDisk } from '../cgroup/disk-limit.ts';
 import { containerCgroup, taskCgroup } from '../hooks/cgroup.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { containerLimits, oomQosClass, wholeTaskLimits } from './limits.ts';
+import { containerLimits, wholeTaskLimits } from './limits.ts';
 import type { TaskContext } from './task-context.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
 
@@ -101,7 +101,7 @@ export class Resizer {
       life.stop = { sinceMs: nowMs(), graceSeconds, message, isInterruption: true };
     }
     if (decision.do === 'apply') {
-      const limits = containerLimits(spec, node.memoryBytes, oomQosClass(this.#record.task.spec));
+      const limits = containerLimits(spec, node.memoryBytes, this.#record.task.spec);
       const problem =
         (await runtime.update(life.cid, limits)) ?? (await limitDisk(node, this.#record, spec, life.cid));
       if (problem === undefined) {

@@ -43,7 +43,7 @@ import {
   type TaskRecord,
   type Termination,
 } from './task-record.ts';
-import { exited, vanished, withOomKilledProcess } from './terminations.ts';
+import { exited, killedCode, vanished, withOomKilledProcess } from './terminations.ts';
 
 export interface RunnerContext extends RecordWriterOptions {
   node: NodeFacts;
@@ -283,7 +283,8 @@ export class TaskRunner {
       else if (isScript(this.record.task)) this.#observeScript(container);
     } else if (state.status === 'exited') {
       const { node } = this.#context;
-      const termination = this.#withOomKills(container, exited(cid, state), state.sawOomKill);
+      const exit = { ...state, ...this.#ownOomKill(cid, state.exitCode) };
+      const termination = this.#withOomKills(container, exited(cid, exit), exit.sawOomKill);
       if (termination.reason === 'OOMKilled')
         termination.peakMemoryBytes = node.cgroups?.details(
           containerCgroup(node, this.record, cid),
@@ -316,6 +317,18 @@ export class TaskRunner {
     const { node, runtime } = this.#context;
     if (runtime.name === 'cri' || !node.cgroups) return undefined;
     return node.cgroups.usage(containerCgroup(node, this.record, cid)).oomKills > 0;
+  }
+
+  /**
+   * Corrects what the runtime reports for a container of a task with a shared memory limit. When the task reaches that
+   * limit, cgroup v1 notifies all its containers and cgroup v2 only the task, but only the victim counts a kill.
+   */
+  #ownOomKill(cid: string, exitCode: number): { sawOomKill: boolean; oomKilled: boolean } | undefined {
+    const isShared = this.record.task.spec.resources?.limits?.['memory'] !== undefined;
+    const sawOomKill = isShared ? this.#hasCountedOomKill(cid) : undefined;
+    return sawOomKill === undefined
+      ? undefined
+      : { sawOomKill, oomKilled: sawOomKill && exitCode === killedCode };
   }
 
   #oomKillEvent({ name }: ContainerRecord): void {

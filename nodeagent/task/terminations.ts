@@ -6,7 +6,7 @@ import type { SandboxLoss, Termination } from './task-record.ts';
 
 /** The exit code reported for a container whose command could not be run. */
 const cannotRunCode = 128;
-const killedCode = 137;
+export const killedCode = 137;
 const unknownCode = 255;
 
 export const leaseExpiredFailure: ContainerStartFailure = {

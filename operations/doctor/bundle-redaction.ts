@@ -98,7 +98,15 @@ export function taskSummary({ metadata, spec, status }: Task): object {
   const containers = spec.containers.map(({ name, image, resources }) => ({ name, image, resources }));
   return {
     metadata,
-    spec: { nodeName, job, hostNetwork, priorityClassName, restartPolicy, containers },
+    spec: {
+      nodeName,
+      job,
+      hostNetwork,
+      priorityClassName,
+      restartPolicy,
+      containers,
+      resources: spec.resources,
+    },
     status,
   };
 }

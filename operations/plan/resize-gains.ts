@@ -78,7 +78,8 @@ export function totalOf(gains: readonly ResizeGain[]): ResourceAmounts {
 function gainOf(job: Job, allocatable: ResourceAmounts): ResizeGain {
   const spec = sizedSpec(job, job.spec.template.spec);
   const targets = new Map(job.status.recommendation?.containers.map(({ name, target }) => [name, target]));
-  const needed = withSizes(spec, ({ name }) => {
+  // The recommendations are for containers, so their total would replace a task-level request.
+  const needed = withSizes({ ...spec, resources: undefined }, ({ name }) => {
     const amounts = Object.entries(resourceAmounts(targets.get(name)));
     return Object.fromEntries(amounts.filter(([resource]) => !scaledBy(job).includes(resource)));
   });

@@ -1,6 +1,7 @@
 /** Predicts the Gantry Jobs that the controllers would create for a manifest's workloads. */
 import { isDeepStrictEqual } from 'node:util';
 import { podAnnotation, templateHolderOf, traitsOf, workloadAnnotation } from '../../api/kinds/names.ts';
+import { asPodSpec } from '../../api/kinds/pods/pod-spec.ts';
 import { type BatchJob, Job, type Node, StatefulSet } from '../../api/kinds/resources.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import { withAllDefaults } from '../../api/kinds/workloads/template-defaults.ts';
@@ -77,8 +78,10 @@ function unversioned({ metadata, spec }: Job['spec']['template']): unknown {
   const { [podHashLabel]: _hash, [revisionLabel]: _revision, ...labels } = metadata.labels ?? {};
   const {
     [workloadAnnotation]: _version,
-    [podAnnotation]: _fields,
+    [podAnnotation]: podOnlyFields,
     ...annotations
   } = metadata.annotations ?? {};
-  return withAllDefaults({ metadata: { labels, annotations }, spec });
+  // An earlier version kept pod-level resources in the annotation. Such a template stays until the workload's changes.
+  const { resources } = asPodSpec(spec, podOnlyFields) as typeof spec;
+  return withAllDefaults({ metadata: { labels, annotations }, spec: { ...spec, resources } });
 }

@@ -4,6 +4,7 @@ import { dependencyWait, waitingForDependency } from '../../api/kinds/jobs/job-s
 import { queuePositionText } from '../../api/kinds/jobs/queue-position.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { disruptionCondition, isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
+import { effectiveLimit } from '../../api/kinds/tasks/task-resources.ts';
 import { type TerminationCause, terminationCauseOf } from '../../api/kinds/tasks/termination-cause.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { humanDuration } from '../../lib/duration.ts';
@@ -70,7 +71,7 @@ function failureOf({ spec, status }: Task): TaskFailure {
   const [container] = spec.containers;
   const { exitCode = 0, reason, message = '' } = status.containerStatuses?.[0]?.state.terminated ?? {};
   if (reason === 'OOMKilled') {
-    const limit = container?.resources?.limits?.['memory'];
+    const limit = effectiveLimit(spec, container, 'memory')?.amount;
     const advice = limit ? `its limit is ${limit} (--memory)` : 'reserve some with --memory';
     return failed(runExitCodes.outOfMemory, `ran out of memory; ${advice}`);
   }

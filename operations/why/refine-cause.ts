@@ -2,10 +2,11 @@
 import { isKind } from '../../api/kinds/health/related.ts';
 import { defaultScheduler } from '../../api/kinds/names.ts';
 import { Service, Task } from '../../api/kinds/resources.ts';
-import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { containerTotals, taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { hasTaskResources } from '../../api/kinds/tasks/task-resources.ts';
 import { formatAmount } from '../../api/meta/quantity.ts';
 import type { Cause } from './causes/finding.ts';
-import { Remedies, templateRemedies } from './causes/remedies.ts';
+import { Remedies, sharedAmountRemedy, templateRemedies } from './causes/remedies.ts';
 import { hostPortAdvice } from './causes/scheduling.ts';
 import { privateAddressCause } from './causes/services.ts';
 import { programFailures } from './causes/tasks.ts';
@@ -77,17 +78,29 @@ function withSimulation(
 }
 
 function smallerRequests({ task, answer }: PendingTaskExplanation, graph: ObjectGraph): Remedy | undefined {
-  const { containers, initContainers = [] } = task.spec;
-  if (answer.fits || containers.length + initContainers.length > 1) return undefined;
+  const { containers, initContainers = [], resources } = task.spec;
+  const isShared = hasTaskResources(task.spec);
+  if (answer.fits || (containers.length + initContainers.length > 1 && !isShared)) return undefined;
   const idea = answer.counterfactuals.find(({ kinds }) => kinds.join() === 'request');
   const smaller = idea?.assumptions[0]?.task?.(task);
   if (!idea || !smaller) return undefined;
-  const before = taskRequests({ containers });
+  const before = taskRequests({ containers, initContainers, resources });
   const changed = Object.entries(taskRequests({ containers: smaller.spec.containers })).filter(
     ([name, amount]) => amount !== before[name],
   );
   // Suggest only CPU and memory, because the request of any other resource must equal its limit.
   if (changed.some(([name]) => name !== 'cpu' && name !== 'memory')) return undefined;
+  if (isShared) {
+    const [[resource = '', lower = 0] = [], ...others] = changed;
+    // The task must still request as much as its containers do.
+    if (others.length > 0 || lower < (containerTotals(task.spec, 'requests')[resource] ?? 0))
+      return undefined;
+    return sharedAmountRemedy(task, graph, {
+      part: 'requests',
+      resource,
+      amount: formatAmount(resource, lower),
+    });
+  }
   const amounts = changed.map(([name, amount]) => `${name}=${formatAmount(name, amount)}`).join();
   return templateRemedies(task, graph)?.run(
     `Request at most what is free on node ${idea.node}`,

@@ -194,6 +194,7 @@ export class PoolScaler {
       volumeTypes,
       volumeLimits,
       runtimeHandlers,
+      ignoresTaskResources: facts.ignoresTaskResources ?? false,
     };
   }
 

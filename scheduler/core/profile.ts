@@ -20,6 +20,7 @@ import { leastAllocated } from './plugins/least-allocated.ts';
 import { lifeSegregation } from './plugins/life-segregation.ts';
 import { nodeAffinity } from './plugins/node-affinity.ts';
 import { nodeDevices } from './plugins/node-devices.ts';
+import { nodeFeatures } from './plugins/node-features.ts';
 import { nodePorts } from './plugins/node-ports.ts';
 import { nodeReady } from './plugins/node-ready.ts';
 import { nodeResourcesFit } from './plugins/node-resources-fit.ts';
@@ -87,6 +88,7 @@ export const defaultPlugins: readonly PluginEntry[] = [
   { plugin: taintToleration, weight: 3 },
   { plugin: nodeAffinity, weight: 2 },
   { plugin: nodeRuntime },
+  { plugin: nodeFeatures },
   { plugin: nodePorts },
   { plugin: nodeResourcesFit },
   { plugin: reservedCapacity, weight: 20 },

@@ -3,7 +3,13 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
-import { formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
+import { hasTaskResources } from '../../api/kinds/tasks/task-resources.ts';
+import {
+  formatAmount,
+  formatAmounts,
+  type ResourceAmounts,
+  resourceAmounts,
+} from '../../api/meta/quantity.ts';
 import type { Idea } from './counterfactual.ts';
 import type { Assumption, WhatIfCluster } from './what-if-cluster.ts';
 
@@ -106,25 +112,22 @@ function requestIdea(lower: readonly (readonly [string, number])[]): Idea {
   return {
     kind: 'request',
     text: `if it requested ${limits.join(' and ')}`,
-    assumption: withSpec((spec) => ({
-      containers: withRequests(spec, { ...ownRequests(spec), ...Object.fromEntries(lower) }),
-    })),
+    assumption: withSpec((spec) =>
+      withRequests(spec, { ...ownRequests(spec), ...Object.fromEntries(lower) }),
+    ),
   };
 }
 
-/** Puts all requests on the first container, since only the total matters for scheduling. */
-function withRequests(
-  { containers }: Spec,
-  { pods: _implied, ...amounts }: ResourceAmounts,
-): Spec['containers'] {
-  const requests = Object.entries(amounts).map(([resource, amount]) => [
-    resource,
-    formatAmount(resource, amount),
-  ]);
-  return containers.map((container, at) => ({
-    ...container,
-    resources: { requests: at === 0 ? Object.fromEntries(requests) : {} },
-  }));
+/** Puts all requests on the first container and on the task, since only the total matters for scheduling. */
+function withRequests(spec: Spec, { pods: _implied, ...amounts }: ResourceAmounts): Partial<Spec> {
+  const requests = formatAmounts(amounts);
+  return {
+    containers: spec.containers.map((container, at) => ({
+      ...container,
+      resources: { requests: at === 0 ? requests : {} },
+    })),
+    ...(hasTaskResources(spec) ? { resources: { requests } } : {}),
+  };
 }
 
 function withSpec(change: (spec: Spec) => Partial<Spec>): Assumption {

@@ -24,6 +24,8 @@ export interface TestNodeOptions {
   provisionsVolumes?: boolean;
   volumeTypes?: string[];
   runtimeHandlers?: string[];
+  /** The version of an agent that declares no features. */
+  oldAgent?: string | undefined;
   created?: string;
 }
 
@@ -70,6 +72,9 @@ export function nodeOf(name: string, words: TestNodeOptions = {}): Node {
       ...(devices ? { devices: devices.map((one) => ({ name: one })) } : {}),
       ...(provisionsVolumes ? { volumeDirectory: '/volumes' } : {}),
       ...(volumeTypes ? { volumeTypes } : {}),
+      ...(words.oldAgent
+        ? { nodeInfo: { kubeletVersion: words.oldAgent } as Node['status']['nodeInfo'] }
+        : {}),
       ...(words.runtimeHandlers ? { runtimeHandlers: words.runtimeHandlers.map((name) => ({ name })) } : {}),
     },
   };

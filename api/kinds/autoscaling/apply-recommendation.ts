@@ -15,6 +15,7 @@ import {
   resourceAmounts,
 } from '../../meta/quantity.ts';
 import type { Container } from '../tasks/task-container.ts';
+import { hasTaskResources } from '../tasks/task-resources.ts';
 import type { ContainerRecommendation, JobResources, Recommendation } from './job-sizing.ts';
 
 type Resources = Container['resources'];
@@ -22,6 +23,7 @@ type Resources = Container['resources'];
 interface ContainerLists {
   containers: Container[];
   initContainers?: Container[];
+  resources?: Resources | undefined;
 }
 
 interface Sized {
@@ -86,12 +88,13 @@ export function sizedSpec<S extends ContainerLists>(job: Sized, spec: S): S {
 
 /**
  * Returns the spec with the requests from `sizes` applied to each container. Limits keep their ratio to the
- * requests.
+ * requests. A spec with task-level resources stays as it is, because larger containers might not fit into them.
  */
 export function withSizes<S extends ContainerLists>(
   spec: S,
   sizes: (container: Container) => ResourceAmounts,
 ): S {
+  if (hasTaskResources(spec)) return spec;
   const take = <C extends Container>(container: C): C => {
     const resources = resized(container.resources, sizes(container));
     return resources === container.resources ? container : { ...container, resources };

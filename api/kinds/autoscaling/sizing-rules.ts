@@ -2,8 +2,9 @@
  * Validation of a job's vertical autoscaling policy (`spec.resources`). This file imports no
  * schema, which keeps it cheap to load.
  */
-import type { Cause } from '../../meta/api-error.ts';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { formatAmount, resourceAmounts } from '../../meta/quantity.ts';
+import { hasTaskResources, type Resources } from '../tasks/task-resources.ts';
 import { sizedResources } from './apply-recommendation.ts';
 import type { JobResources } from './job-sizing.ts';
 
@@ -14,7 +15,11 @@ const resizable: readonly string[] = sizedResources;
 interface Sized {
   resources?: JobResources;
   template: {
-    spec: { containers: readonly { name: string }[]; initContainers?: readonly { name: string }[] };
+    spec: {
+      containers: readonly { name: string }[];
+      initContainers?: readonly { name: string }[];
+      resources?: Resources;
+    };
   };
 }
 
@@ -40,7 +45,13 @@ export function sizingCauses({ resources, template }: Sized): Cause[] {
     };
     return [...unknownContainer, ...boundsCauses(container, effective, at)];
   });
-  return [...boundsCauses(resources, resources, path), ...own];
+  const mode = causeIf(
+    `${path}.mode`,
+    resources.mode === 'Auto' &&
+      hasTaskResources(template.spec) &&
+      'Auto cannot resize tasks that have task-level resources; use Recommend, or move spec.template.spec.resources to the containers',
+  );
+  return [...mode, ...boundsCauses(resources, resources, path), ...own];
 }
 
 /**

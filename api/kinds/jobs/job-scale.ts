@@ -21,6 +21,8 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { portReference } from '../tasks/task-probes.ts';
+import { taskRequests } from '../tasks/task-request.ts';
+import { hasTaskResources } from '../tasks/task-resources.ts';
 import type { TemplateSpec } from '../tasks/task-spec.ts';
 import { utilizationTargets } from './job-state.ts';
 
@@ -138,7 +140,7 @@ export function scaleWarnings(scale: JobScale | undefined, spec: TemplateSpec, p
   const sidecars = (spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always');
   const containers = [...spec.containers, ...sidecars];
   const unrequested = Object.entries(utilizationTargets(scale)).flatMap(([resource, share]) =>
-    containers
+    (hasTaskResources(spec) && taskRequests(spec)[resource] !== undefined ? [] : containers)
       .filter(({ resources }) => resources.requests?.[resource] === undefined)
       .map(
         ({ name }) =>

@@ -11,9 +11,10 @@ import { defaultLegacySource } from '../protobuf/legacy-volume-rules.ts';
 import { roundUpToMilli } from '../resource-rules.ts';
 import { resourceFieldRefs } from '../tasks/resource-field-refs.ts';
 import type { AffinityTerm } from '../tasks/task-affinity.ts';
+import { defaultTaskResources } from '../tasks/task-resources.ts';
 import type { Toleration } from '../tasks/task-spec.ts';
 import { containerDefaults } from './container-defaults.ts';
-import { containersOf, isPodLevelResource, totalAmounts } from './pod-containers.ts';
+import { containersOf } from './pod-containers.ts';
 import type { Pod, PodContainer, PodSpec } from './pod-types.ts';
 
 /** Applies the defaults that every Pod and pod template has, whichever version of Gantry stored it. */
@@ -56,11 +57,7 @@ export function addPodOnlyDefaults(spec: PodSpec): void {
   if (spec.hostNetwork)
     for (const { container } of containersOf(spec))
       for (const port of container.ports ?? []) port.hostPort ??= port.containerPort;
-  const { resources } = spec;
-  if (Object.keys(resources?.limits ?? {}).length === 0) return;
-  const amounts = Object.entries({ ...resources!.limits, ...totalAmounts(spec, 'requests') });
-  const defaults = Object.fromEntries(amounts.filter(([name]) => isPodLevelResource(name)));
-  resources!.requests = { ...defaults, ...resources!.requests };
+  defaultTaskResources(spec);
 }
 
 /** Sets each request that has only a limit to that limit. The scheduler does not allocate `pids`. */

@@ -232,14 +232,7 @@ const spec = closed('The containers to run, and the constraints on where to run 
     'The resources that the container runtime itself needs for the pod. The API server sets them from the RuntimeClass.',
   ),
   os: named('The operating system that the pod requires. Only linux is supported.'),
-  resources: closed(
-    'Pod-level resource requests and limits. Has no effect; set resources on the containers.',
-    {
-      requests: amounts('The resources that all containers need together.'),
-      limits: amounts('The most that all containers may use together.'),
-      claims,
-    },
-  ),
+  resources: closed('The requests and limits that all containers of the pod share.', { claims }),
   resourceClaims: listOf(
     named(
       'A ResourceClaim for dynamic resource allocation. Not supported: a pod that has one stays pending, blocked by a scheduling gate.',

@@ -3,6 +3,7 @@
  * the workload controllers for pod templates, so this file must not load a schema. Pure functions.
  */
 import { omitFields, sortedJson } from '../../../lib/json.ts';
+import { hasTaskResources } from '../tasks/task-resources.ts';
 import { maxTokenSeconds } from '../tasks/token-lifetime.ts';
 import { unsupportedPodVolumeTypes } from '../tasks/unsupported-volumes.ts';
 import { applyDifference, computeDifference } from './difference.ts';
@@ -99,6 +100,7 @@ function inTaskForm(spec: PodSpec): Json {
     if (seconds! < 0 || seconds! > maxSeconds) owner![field] = seconds! < 0 ? least : maxSeconds;
   };
   addTaskDefaults(spec);
+  if (!hasTaskResources(spec)) delete spec.resources;
   limit(spec, 'terminationGracePeriodSeconds', 1);
   for (const toleration of spec.tolerations ?? []) limit(toleration, 'tolerationSeconds');
   for (const { container } of containersOf(spec)) {

@@ -33,7 +33,10 @@ export type PodContainer = InitContainer & {
 };
 
 /** The spec of a Pod or of a pod template, with the types of the fields that only pods have. */
-export type PodFields = Omit<TaskSpec, 'containers' | 'initContainers' | 'ephemeralContainers'> & {
+export type PodFields = Omit<
+  TaskSpec,
+  'containers' | 'initContainers' | 'ephemeralContainers' | 'resources'
+> & {
   containers: PodContainer[];
   initContainers?: PodContainer[];
   ephemeralContainers?: PodContainer[];

@@ -13,6 +13,7 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import type { View } from '../define-kind.ts';
 import { apiVersionOf, names, podAnnotation } from '../names.ts';
 import { hostAccessKeys, withoutHostAccess } from '../tasks/host-access.ts';
+import { hasTaskResources } from '../tasks/task-resources.ts';
 import { withApiAccess, withoutApiAccess } from './api-access.ts';
 import { withContainerDefaults, withoutContainerDefaults } from './container-defaults.ts';
 import { applyDifference } from './difference.ts';
@@ -69,15 +70,19 @@ export const podView: View = {
 };
 
 /**
- * Removes the host access fields, such as `sysctls`, that the stored task has only in its annotation. The
- * task was admitted and started without them, so a later write of the Pod must not put them into effect.
+ * Removes the pod-level resources and the host access fields, such as `sysctls`, that the stored task has only in
+ * its annotation. The task was admitted and started without them, so a later write of the Pod must not put them into
+ * effect.
  */
 function withoutIgnoredFields(spec: Json, before: AnyObject | undefined): Json {
   const more = before?.metadata.annotations?.[podAnnotation];
   if (!before?.spec || more === undefined) return spec;
-  const shown = hostAccessKeys(applyDifference(asPodSpec(before.spec), JSON.parse(more)) as Json);
-  const inEffect = hostAccessKeys(before.spec);
-  return withoutHostAccess(spec, (key) => shown.has(key) && !inEffect.has(key));
+  const shownSpec = applyDifference(asPodSpec(before.spec), JSON.parse(more)) as Json;
+  const [shown, inEffect] = [hostAccessKeys(shownSpec), hostAccessKeys(before.spec)];
+  const kept = withoutHostAccess(spec, (key) => shown.has(key) && !inEffect.has(key));
+  return hasTaskResources(shownSpec) && !hasTaskResources(before.spec)
+    ? { ...kept, resources: undefined }
+    : kept;
 }
 
 /** Keeps the task's RuntimeClass fields unchanged. Its Pod may show other values, which admission never applied. */

@@ -51,11 +51,6 @@ const podRules: readonly Rule[] = [
     supportedWith: 'runtimeClassName',
     pod: 'runs',
   },
-  {
-    field: 'resources',
-    because: 'pod-level resources are not supported; set resources on the containers',
-    pod: 'runs',
-  },
   { field: 'resourceClaims', because: noResourceClaims },
   { field: 'os', because: 'only Linux nodes are supported', unless: isLinux },
 ];
@@ -129,7 +124,7 @@ const rulesByPlace: readonly [places: string[], rules: readonly Rule[]][] = [
   [['volumes.projected.sources.podCertificate'], certificateRules],
   [['containers', 'ephemeralContainers'], mainContainerRules],
   [inContainers(''), containerRules],
-  [inContainers('.resources'), resourceRules],
+  [['resources', ...inContainers('.resources')], resourceRules],
   [inContainers('.env.valueFrom'), variableRules],
 ];
 

@@ -16,10 +16,10 @@ import { storageBytes } from '../storage/volume-size.ts';
 import type { Task } from '../tasks/task.ts';
 import { isTerminal } from '../tasks/task-phase.ts';
 import { qosClass } from '../tasks/task-qos.ts';
-import { taskRequests } from '../tasks/task-request.ts';
+import { taskLimits, taskRequests } from '../tasks/task-request.ts';
+import { hasTaskResources } from '../tasks/task-resources.ts';
 import type { QuotaScope, ResourceQuota } from './resource-quota.ts';
 
-type Parts = Pick<Task['spec'], 'containers' | 'initContainers'>;
 type Kind = Pick<KindNames, 'group' | 'plural'>;
 
 const is = (kind: Kind, other: Kind): boolean => kind.group === other.group && kind.plural === other.plural;
@@ -127,31 +127,18 @@ export function usageIn(quota: ResourceQuota, kind: Kind, object: AnyObject): Re
   return used;
 }
 
-function podUsage(spec: Parts & { overhead?: Record<string, string> }): ResourceAmounts {
+function podUsage(spec: Task['spec']): ResourceAmounts {
   const { pods = 1, ...requests } = taskRequests(spec);
-  const { pods: _pods, ...limits } = taskRequests(withLimitsAsRequests(spec));
-  for (const [name, amount] of Object.entries(resourceAmounts(spec.overhead)))
-    if (limits[name]) limits[name] += amount;
   return {
     pods,
     ...requests,
     ...renamed(requests, 'requests.'),
-    ...renamed(limits, 'limits.'),
+    ...renamed(taskLimits(spec), 'limits.'),
   };
 }
 
 const renamed = (amounts: ResourceAmounts, prefix: string): ResourceAmounts =>
   Object.fromEntries(Object.entries(amounts).map(([name, amount]) => [prefix + name, amount]));
-
-/**
- * Returns a copy of the containers in which each container's requests are replaced by its limits. The code
- * that sums requests can then be reused to sum limits.
- */
-export function withLimitsAsRequests({ containers, initContainers = [] }: Parts): Parts {
-  const swapped = (list: Parts['containers']) =>
-    list.map((container) => ({ ...container, resources: { requests: container.resources?.limits ?? {} } }));
-  return { containers: swapped(containers), initContainers: swapped(initContainers) };
-}
 
 function claimUsage({ spec, status }: PersistentVolumeClaim): ResourceAmounts {
   const own = {
@@ -215,12 +202,12 @@ const explicit = ['cpu', 'memory', 'requests.cpu', 'requests.memory', 'limits.cp
 
 /**
  * Checks that every container specifies the CPU and memory requests and limits that the quota covers. Returns
- * an error such as `must specify limits.cpu for: main`, or undefined if no value is missing.
+ * an error such as `must specify limits.cpu for: main`, or undefined if no value is missing. As in Kubernetes, a task
+ * with any task-level resources is exempt.
  */
-export function missingAmounts(
-  { spec: quota }: ResourceQuota,
-  { containers, initContainers = [] }: Parts,
-): string | undefined {
+export function missingAmounts({ spec: quota }: ResourceQuota, spec: Task['spec']): string | undefined {
+  if (hasTaskResources(spec)) return undefined;
+  const { containers, initContainers = [] } = spec;
   const missing = Object.keys(quota?.hard ?? {})
     .filter((name) => explicit.includes(name))
     .sort()

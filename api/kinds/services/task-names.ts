@@ -2,6 +2,8 @@
  * The contract for the task DNS names that nodes look up on demand, instead of receiving them in EndpointSlices
  * (design 0130). The API server, the `job-endpoints` controller and the node agent share it.
  */
+
+import { agentLacks, nameLookupAnnotation } from '../nodes/agent-features.ts';
 import type { Node } from '../nodes/node.ts';
 import type { Task } from '../tasks/task.ts';
 import { listeningPort } from '../tasks/task-request.ts';
@@ -46,26 +48,7 @@ export function ownPortsOf({ spec }: Task): EndpointPort[] {
   );
 }
 
-/**
- * Annotation on Node, set by the node agent. The versions of the node's agent that look up the task DNS names of
- * Deployments on demand. While a node runs another version, those names are also published in EndpointSlices.
- */
-export const nameLookupAnnotation = 'gantry.dev/task-name-lookup';
-
-const lookupVersionsOf = (node: Node | undefined): string[] =>
-  node?.metadata.annotations?.[nameLookupAnnotation]?.split(',') ?? [];
-
 /** Returns whether the node's agent knows only the task names that are in EndpointSlices. */
 export function needsPublishedNames(node: Node): boolean {
-  const version = node.status.nodeInfo?.kubeletVersion ?? '';
-  return version.includes('gantry') && !lookupVersionsOf(node).includes(version);
-}
-
-/** Returns the annotations that an agent of this version must add to its Node, or undefined if the Node has them. */
-export function nameLookupAnnotations(version: string, node?: Node): Record<string, string> | undefined {
-  const listed = lookupVersionsOf(node);
-  if (!version || listed.includes(version)) return undefined;
-  // The status shows the previous version until the agent's next write, and must not look outdated meanwhile.
-  const previous = listed.filter((each) => each === node?.status.nodeInfo?.kubeletVersion);
-  return { [nameLookupAnnotation]: [version, ...previous].join(',') };
+  return agentLacks(node, nameLookupAnnotation);
 }

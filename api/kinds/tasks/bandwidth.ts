@@ -6,7 +6,7 @@
 import type { Cause } from '../../meta/api-error.ts';
 import { isQuantity, parseQuantity, resourceAmounts, wholeUnits } from '../../meta/quantity.ts';
 import type { Container, InitContainer } from './task-container.ts';
-import { type NetworkChoice, taskRequests } from './task-request.ts';
+import { containerTotals, type NetworkChoice } from './task-request.ts';
 
 /** The resource name for network bandwidth, in bits per second. */
 export const networkBandwidth = 'gantry.dev/network-bandwidth';
@@ -72,7 +72,7 @@ export function bandwidthCauses({ containers, initContainers = [] }: BandwidthSp
 export function networkRates({ metadata: { annotations = {} }, spec }: Limited): NetworkRates {
   const all = [...spec.containers, ...(spec.initContainers ?? [])];
   const isLimited = all.some(({ resources }) => resources.limits?.[networkBandwidth] !== undefined);
-  const own = isLimited ? limitOfAll(spec) : undefined;
+  const own = isLimited ? containerTotals(spec, 'limits')[networkBandwidth] : undefined;
   const rates: NetworkRates = {};
   for (const direction of ['ingress', 'egress'] as const) {
     const annotationValue = annotations[rateAnnotations[direction]];
@@ -83,18 +83,6 @@ export function networkRates({ metadata: { annotations = {} }, spec }: Limited):
     if (given !== undefined) rates[direction] = given;
   }
   return rates;
-}
-
-function limitOfAll({ containers, initContainers = [] }: BandwidthSpec): number | undefined {
-  const limited = <C extends Container>(container: C): C => {
-    const amount = container.resources.limits?.[networkBandwidth];
-    return { ...container, resources: { requests: amount ? { [networkBandwidth]: amount } : {} } };
-  };
-  const sum = taskRequests({
-    containers: containers.map(limited),
-    initContainers: initContainers.map(limited),
-  });
-  return sum[networkBandwidth];
 }
 
 /**

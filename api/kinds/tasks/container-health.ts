@@ -4,6 +4,7 @@ import { conditionOf } from '../../meta/conditions.ts';
 import { type Health, health } from '../../meta/health.ts';
 import { unhealthyAfterAnnotation } from './compose-annotations.ts';
 import { volumeUnavailableReason } from './task-phase.ts';
+import { effectiveLimit } from './task-resources.ts';
 import type { ContainerState, ContainerStatus, Task } from './task-schema.ts';
 import type { Container } from './task-spec.ts';
 
@@ -107,8 +108,9 @@ export function exitHealth(task: Task, { name, failedProbe }: ContainerStatus, e
   const down = (reason: string, what: string): Health =>
     health('Unavailable', reason, `${isInit ? 'init ' : ''}container ${name} ${what}`);
   if (end.reason === 'OOMKilled') {
-    const limit = specOf(task, name)?.resources?.limits?.['memory'];
-    return down('OOMKilled', `ran out of memory${limit === undefined ? '' : ` (limit ${limit})`}`);
+    const limit = effectiveLimit(task.spec, specOf(task, name), 'memory');
+    const detail = limit ? ` (${limit.isShared ? 'shared ' : ''}limit ${limit.amount})` : '';
+    return down('OOMKilled', `ran out of memory${detail}`);
   }
   const failure = `${failedProbe} probe failed`;
   if (failedProbe)

@@ -73,11 +73,13 @@ function causesOf(restrictions: readonly Restriction[], path: string): Cause[] {
   );
 }
 
-/** Warns about limits without effect. The sandbox has a limit only if each of its containers has one. */
-export function gvisorWarnings({ containers, initContainers = [] }: TaskSpec, path: string): string[] {
-  const all = [...initContainers, ...containers];
+/** Warns about limits without effect. The sandbox has a limit only if the task or each container has one. */
+export function gvisorWarnings(spec: TaskSpec, path: string): string[] {
+  const all = [...(spec.initContainers ?? []), ...spec.containers];
   return ['cpu', 'memory'].flatMap((resource) => {
     const unlimited = all.filter(({ resources }) => !resources?.limits?.[resource]).map(({ name }) => name);
+    if (spec.resources?.limits?.[resource] && unlimited.length < all.length)
+      return `${path}.containers: the ${resource} limits have no effect: gVisor limits the containers together, to ${path}.resources.limits[${resource}]`;
     if (unlimited.length === 0 || unlimited.length === all.length) return [];
     return `${path}.containers: the ${resource} limits have no effect: gVisor limits the containers together; also set a ${resource} limit on ${unlimited.join(', ')}`;
   });

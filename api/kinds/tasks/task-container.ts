@@ -213,7 +213,7 @@ function commandCauses({ image, command = [], args = [] }: Container, path: stri
 }
 
 export function validateResources(
-  { resources: { requests = {}, limits = {} } }: Container,
+  { resources: { requests = {}, limits = {} } }: Pick<Container, 'resources'>,
   path: string,
 ): Cause[] {
   // Do not validate a request that equals its limit, because the request may be a default that was copied

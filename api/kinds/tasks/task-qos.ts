@@ -4,21 +4,21 @@
  */
 import { resourceAmounts } from '../../meta/quantity.ts';
 import type { Container } from './task-container.ts';
+import { hasTaskResources, type SizedSpec } from './task-resources.ts';
 import type { TaskSpec, TaskStatus } from './task-schema.ts';
 
 export type QosClass = NonNullable<TaskStatus['qosClass']>;
 
 /**
  * Returns Guaranteed if every container has cpu and memory limits equal to its requests, BestEffort if no
- * container has any cpu or memory request or limit, and Burstable otherwise.
+ * container has any cpu or memory request or limit, and Burstable otherwise. If the task has task-level resources,
+ * only those count.
  */
-export function qosClass({
-  containers,
-  initContainers = [],
-}: Pick<TaskSpec, 'containers' | 'initContainers'>): QosClass {
-  const all = [...containers, ...initContainers].map(({ resources }) => ({
-    limits: resourceAmounts(resources.limits),
-    requests: resourceAmounts(resources.requests),
+export function qosClass(spec: SizedSpec): QosClass {
+  const { containers, initContainers = [] } = spec;
+  const all = (hasTaskResources(spec) ? [spec] : [...containers, ...initContainers]).map(({ resources }) => ({
+    limits: resourceAmounts(resources?.limits),
+    requests: resourceAmounts(resources?.requests),
   }));
   const counted = ['cpu', 'memory'];
   if (all.every(({ limits, requests }) => counted.every((name) => !limits[name] && !requests[name])))
@@ -31,14 +31,14 @@ export function qosClass({
 
 /**
  * Returns the number of exclusive CPUs for a container, or 0 if it uses the shared pool. As in the kubelet,
- * the task must be Guaranteed and the CPU limit a whole number. Tasks that run on overcommitted capacity get
- * no exclusive CPUs.
+ * the task must be Guaranteed and the CPU limit a whole number. Tasks that run on overcommitted capacity, or
+ * have task-level resources, get no exclusive CPUs.
  */
 export function exclusiveCpuCount(
-  task: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,
+  task: Pick<TaskSpec, 'containers' | 'initContainers' | 'resources' | 'lent'>,
   container: Container,
 ): number {
-  if (task.lent) return 0;
+  if (task.lent || hasTaskResources(task)) return 0;
   const milli = resourceAmounts(container.resources.limits)['cpu'] ?? 0;
   return milli > 0 && milli % 1000 === 0 && qosClass(task) === 'Guaranteed' ? milli / 1000 : 0;
 }

@@ -3,17 +3,19 @@
  * place tasks, and the API server uses them to check bindings. This file is separate from task-spec.ts, so
  * that clients can import it without loading the task schema.
  */
+
+import { sumBy } from '../../../lib/sum.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import type { Container, ContainerPort, InitContainer } from './task-container.ts';
+import { isHugePages, type ResourcePart, type SizedSpec } from './task-resources.ts';
 
 /** The network mode of a task. If `hostNetwork` is unset, the task uses the node's network. */
 export interface NetworkChoice {
   hostNetwork?: boolean;
 }
-interface RequestSpec extends NetworkChoice {
+interface PortsSpec extends NetworkChoice {
   containers: Container[];
   initContainers?: InitContainer[];
-  overhead?: Record<string, string>;
 }
 
 /**
@@ -76,39 +78,79 @@ export function isDynamicHostPort(number: number): boolean {
 }
 
 /**
- * Returns a task's effective requests, including `pods: 1`, which counts against the node's pod limit. cpu is
- * in millicores, and all other resources are in whole units. As in KEP-753, each request is the larger of two
- * amounts. The first is the sum over all regular containers and sidecars. The second is the highest sum of
- * one init container and the sidecars that start before it. The RuntimeClass's overhead is added to that.
+ * Adds up the requests or limits of a task's containers. cpu is in millicores, and all other resources are in whole
+ * units. As in KEP-753, each total is the larger of two amounts. The first is the sum over all regular containers and
+ * sidecars. The second is the highest sum of one init container and the sidecars that start before it.
  */
-export function taskRequests({ containers, initContainers = [], overhead }: RequestSpec): ResourceAmounts {
+export function containerTotals(
+  { containers, initContainers = [] }: SizedSpec,
+  part: ResourcePart,
+): ResourceAmounts {
   const sidecars: ResourceAmounts = {};
   const initial: ResourceAmounts = {};
   for (const { resources, restartPolicy } of initContainers) {
-    const own = resourceAmounts(resources.requests);
+    const own = resourceAmounts(resources?.[part]);
     if (restartPolicy === 'Always') addAmounts(sidecars, own);
     for (const name of new Set([...Object.keys(own), ...Object.keys(sidecars)])) {
       const beside = restartPolicy === 'Always' ? 0 : (own[name] ?? 0);
       initial[name] = Math.max(initial[name] ?? 0, (sidecars[name] ?? 0) + beside);
     }
   }
-  const requests: ResourceAmounts = { ...sidecars };
-  for (const { resources } of containers) addAmounts(requests, resourceAmounts(resources.requests));
-  for (const [name, amount] of Object.entries(initial))
-    requests[name] = Math.max(requests[name] ?? 0, amount);
+  const totals: ResourceAmounts = { ...sidecars };
+  for (const { resources } of containers) addAmounts(totals, resourceAmounts(resources?.[part]));
+  for (const [name, amount] of Object.entries(initial)) totals[name] = Math.max(totals[name] ?? 0, amount);
+  return totals;
+}
+
+/**
+ * Returns a task's effective requests, including `pods: 1`, which counts against the node's pod limit. A task-level
+ * request replaces the containers' total, and the RuntimeClass's overhead is added. A template has the same result
+ * as its tasks, although only they have the task-level defaults.
+ */
+export function taskRequests(spec: SizedSpec): ResourceAmounts {
+  const { resources, overhead } = spec;
+  const requests = containerTotals(spec, 'requests');
+  if (resources) {
+    for (const [name, limit] of Object.entries(resourceAmounts(resources.limits)))
+      if (requests[name] === undefined || isHugePages(name)) requests[name] = limit;
+    Object.assign(requests, resourceAmounts(resources.requests));
+  }
   if (overhead) addAmounts(requests, resourceAmounts(overhead));
   return { ...requests, pods: 1 };
+}
+
+/**
+ * Returns the limits that a task declares, as quotas count them. A task-level limit replaces the containers' total,
+ * in which a container without a limit counts as 0. The RuntimeClass's overhead raises the limits that exist.
+ */
+export function taskLimits(spec: SizedSpec): ResourceAmounts {
+  const limits = { ...containerTotals(spec, 'limits'), ...resourceAmounts(spec.resources?.limits) };
+  for (const [name, amount] of Object.entries(resourceAmounts(spec.overhead)))
+    if (limits[name]) limits[name] += amount;
+  return limits;
+}
+
+/**
+ * Returns the most of a resource that `containers` can use while they all run. Returns undefined if one of them has no
+ * limit, and neither has the task.
+ */
+export function usageCeiling(
+  { containers, resources }: Pick<SizedSpec, 'containers' | 'resources'>,
+  name: string,
+): number | undefined {
+  const own = containers.map((container) => resourceAmounts(container.resources?.limits)[name] || Infinity);
+  const ceiling = Math.min(
+    sumBy(own, (limit) => limit),
+    resourceAmounts(resources?.limits)[name] || Infinity,
+  );
+  return ceiling > 0 && ceiling < Infinity ? ceiling : undefined;
 }
 
 /**
  * Returns the host ports of all the task's containers, except dynamic ports that are not allocated yet.
  * Duplicates are removed, because an init container may use the same port as another container.
  */
-export function taskHostPorts({
-  containers,
-  initContainers = [],
-  hostNetwork = true,
-}: RequestSpec): string[] {
+export function taskHostPorts({ containers, initContainers = [], hostNetwork = true }: PortsSpec): string[] {
   const all = [...containers, ...initContainers].flatMap(({ ports }) =>
     (ports ?? [])
       .filter((port) => isNodePort(port, { hostNetwork }) && !requestsDynamicPort(port))

@@ -12,6 +12,7 @@ import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import { diskBandwidth, networkBandwidth } from './bandwidth.ts';
 import type { Container } from './task-container.ts';
 import { qosClass } from './task-qos.ts';
+import { hasTaskResources } from './task-resources.ts';
 import type { Task, TaskSpec, TaskStatus } from './task-schema.ts';
 
 export const resizePending = 'PodResizePending';
@@ -39,6 +40,8 @@ export function withResources<S extends Containers>(spec: S, proposed: Container
 
 /** Validates a resize: which containers and resources may change, and that the QoS class stays the same. */
 export function resizeCauses(next: TaskSpec, old: TaskSpec): Cause[] {
+  if (hasTaskResources(old))
+    return [forbidden('spec', 'Forbidden: pods with pod-level resources cannot be resized')];
   const causes = next.containers.flatMap((container, index) =>
     containerCauses(container, old.containers[index]!, `spec.containers[${index}]`),
   );

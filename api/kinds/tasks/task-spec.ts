@@ -45,12 +45,13 @@ import {
 import { taskNameFields, validateTaskNames } from './task-dns.ts';
 import { validateEnvironment } from './task-environment.ts';
 import {
+  containerTotals,
   hostPortKey,
   isNodePort,
   requestsDynamicPort,
-  taskRequests,
   withoutAddress,
 } from './task-request.ts';
+import { validateTaskResources } from './task-resource-rules.ts';
 import { validateVolumeMounts } from './task-volume-mounts.ts';
 import { validateVolumes, volumeShape } from './task-volumes.ts';
 import { type SpreadConstraint, spreadConstraintsShape, spreadRules } from './topology-spread.ts';
@@ -109,6 +110,23 @@ export const templateSpecFields = {
       {
         maxItems: 50,
         mapKeys: ['name'],
+      },
+    ),
+  ),
+  resources: optional(
+    describedObject(
+      'The requests and limits that all containers of the task share: cpu, memory or huge pages. Kubernetes calls them Pod-level resources. They cannot be resized in place.',
+      {
+        requests: optional(
+          quantities(
+            "The resources that the scheduler allocates for the task, instead of the total of its containers' requests. Must be at least that total. If the task has limits, defaults to that total, or to the limit of a resource that no container requests.",
+          ),
+        ),
+        limits: optional(
+          quantities(
+            "The maximum resources that all containers may use together. A container's own limit must not be higher.",
+          ),
+        ),
       },
     ),
   ),
@@ -290,6 +308,7 @@ export function addedGateCauses(
 export const validateTemplateSpec: (spec: TemplateSpec, path: string) => Cause[] = rules<TemplateSpec>([
   nameClashes,
   { 'initContainers[]': validateInitContainer, 'containers[]': validateContainer },
+  validateTaskResources,
   { securityContext: seccompRules },
   validateHostAccess,
   validateFiles,
@@ -370,8 +389,8 @@ export function validateTolerations(spec: Pick<TemplateSpec, 'tolerations'>, pat
 }
 
 /** Checks that a request for more than one GPU is for whole GPUs. */
-function validateDevices({ containers, initContainers = [] }: TemplateSpec, path: string): Cause[] {
-  const milli = taskRequests({ containers, initContainers })[gpuMilli] ?? 0;
+function validateDevices(spec: TemplateSpec, path: string): Cause[] {
+  const milli = containerTotals(spec, 'requests')[gpuMilli] ?? 0;
   if (milli <= wholeDevice || milli % wholeDevice === 0) return [];
   const message = `the containers request ${milli} ${gpuMilli} in total; a request above ${wholeDevice} must be a multiple of ${wholeDevice} (whole GPUs)`;
   return [{ field: `${path}.containers`, message }];

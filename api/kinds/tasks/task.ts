@@ -33,6 +33,7 @@ import { taskHealth } from './task-health.ts';
 import { isTerminal, type TaskPhase, taskPhases, taskTransitions } from './task-phase.ts';
 import { qosClass } from './task-qos.ts';
 import { preserveResizeConditions } from './task-resize.ts';
+import { defaultTaskResources } from './task-resources.ts';
 import { type Task, type TaskSpec, taskShape } from './task-schema.ts';
 import { addedGateCauses, defaultTemplateSpec, validateTemplateSpec } from './task-spec.ts';
 import { specWarnings } from './task-warnings.ts';
@@ -95,7 +96,10 @@ export const taskKind = defineKind<Task>({
       const { spec } = task;
       defaultTemplateSpec(spec);
       spec.restartPolicy ??= 'Always';
-      if (task.metadata.uid === undefined) task.status.qosClass = qosClass(spec);
+      if (task.metadata.uid === undefined) {
+        defaultTaskResources(spec);
+        task.status.qosClass = qosClass(spec);
+      }
       preservePodAnnotation(task, old);
     },
     validate: validateTask,

@@ -7,11 +7,12 @@
 import { resizingPrefix, templateHashLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { LimitRange, LimitRangeItem } from '../../kinds/quotas/limit-range.ts';
-import { withLimitsAsRequests } from '../../kinds/quotas/quota-usage.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { validateResources } from '../../kinds/tasks/task-container.ts';
 import { qosClass } from '../../kinds/tasks/task-qos.ts';
-import { taskRequests } from '../../kinds/tasks/task-request.ts';
+import { taskLimits, taskRequests } from '../../kinds/tasks/task-request.ts';
+import { validateTaskResources } from '../../kinds/tasks/task-resource-rules.ts';
+import { defaultTaskResources } from '../../kinds/tasks/task-resources.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import {
@@ -74,6 +75,8 @@ export function applyLimitRanges(
   if (items.length === 0) return { causes: [], problems: [] };
   const spec = task.spec as Task['spec'];
   const defaults = items.filter(({ type }) => type === 'Container');
+  // A template's tasks get their task-level defaults before the containers get those of the LimitRange.
+  defaultTaskResources(spec);
   const set = [
     ...spec.containers.flatMap((container) => fill(container, 'container', defaults)),
     ...(spec.initContainers ?? []).flatMap((container) => fill(container, 'init container', defaults)),
@@ -84,13 +87,14 @@ export function applyLimitRanges(
     ...task.metadata.annotations,
     [setAnnotation]: `LimitRanger plugin set: ${set.join('; ')}`,
   };
+  defaultTaskResources(spec);
   task.status = { ...task.status, qosClass: qosClass(spec) };
   const causes = (['containers', 'initContainers'] as const).flatMap((field) =>
     (spec[field] ?? []).flatMap((container, index) =>
       validateResources(container, `${path}.${field}[${index}].resources`),
     ),
   );
-  return { causes, problems };
+  return { causes: [...causes, ...validateTaskResources(spec, path)], problems };
 }
 
 function isPlaceholder({ spec }: AnyObject): boolean {
@@ -110,9 +114,10 @@ function refuse({ served: { kind } }: Call, { metadata: { name } }: AnyObject, p
 }
 
 function podProblems(object: AnyObject, items: readonly LimitRangeItem[]): string[] {
-  const { containers, initContainers = [] } = object.spec as Task['spec'];
-  const { pods: _one, ...requests } = taskRequests({ containers, initContainers });
-  const { pods: _pod, ...limits } = taskRequests(withLimitsAsRequests({ containers, initContainers }));
+  const { overhead: _ofRuntime, ...spec } = object.spec as Task['spec'];
+  const { containers, initContainers = [] } = spec;
+  const { pods: _one, ...requests } = taskRequests(spec);
+  const limits = taskLimits(spec);
   return items.flatMap((item) => {
     if (item.type === 'Pod') return itemProblems(item, { requests, limits });
     if (item.type !== 'Container') return [];

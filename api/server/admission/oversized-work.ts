@@ -55,6 +55,7 @@ function sizeOf({ spec, queue, job }: QueuedWork): Size {
   const amounts = taskRequests({
     containers: spec.containers.map(withRequests),
     initContainers: spec.initContainers?.map(withRequests),
+    resources: spec.resources,
   });
   const requests = Object.entries(amounts).filter(([, amount]) => amount > 0);
   return { requests, count: (job && gangOf(job.spec)?.minMember) ?? 1, queue };

@@ -15,6 +15,7 @@ import { defaultPodSpec } from '../../kinds/pods/pod-defaults.ts';
 import type { Pod } from '../../kinds/pods/pod-schema.ts';
 import { asPodSpec, asTaskSpec, podOnlyFieldsOf, withoutTaskOnlyFields } from '../../kinds/pods/pod-spec.ts';
 import { forbiddenFieldCauses } from '../../kinds/pods/unsupported-fields.ts';
+import { hasTaskResources } from '../../kinds/tasks/task-resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { fillDefaults } from '../objects/object-validation.ts';
@@ -38,6 +39,8 @@ function admittedPodOnlyFields(call: Call, draft: AnyObject): string | undefined
   fillDefaults(served, task);
   const podSpec = validPodSpec(call, task, written);
   if (!podSpec) return undefined;
+  // A template that an earlier version converted has its pod-level resources here, where they have no effect.
+  if (hasTaskResources(podSpec) && task.spec?.['resources'] === undefined) delete podSpec.resources;
   const taskSpec = asTaskSpec(podSpec);
   if (!isDeepStrictEqual(taskSpec, asTaskSpec(withoutTaskOnlyFields(task.spec ?? {})))) return undefined;
   // Recompute the annotation. The user's value may repeat a field of the task that admission changes afterwards.

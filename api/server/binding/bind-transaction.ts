@@ -9,6 +9,7 @@
  */
 
 import { names } from '../../kinds/names.ts';
+import { agentLacks, taskResourcesAnnotation } from '../../kinds/nodes/agent-features.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { checksRuntimeHandlers, runtimeHandlersOf } from '../../kinds/nodes/runtime-handlers.ts';
 import { isKubernetesPod } from '../../kinds/pods/pod-owner.ts';
@@ -16,6 +17,7 @@ import { mayBorrow, schedulableCapacity } from '../../kinds/scheduling/reclaimed
 import { inlineVolumeTypesOf, missingVolumeType } from '../../kinds/storage/volume-access.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
+import { hasTaskResources } from '../../kinds/tasks/task-resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { conditionOf, withCondition } from '../../meta/conditions.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
@@ -339,6 +341,7 @@ export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'u
     volumeTypes,
     volumeLimits,
     runtimeHandlers: runtimeHandlersOf(status),
+    ignoresTaskResources: agentLacks(node as Node, taskResourcesAnnotation),
     labels,
     sharesPorts,
   };
@@ -346,7 +349,7 @@ export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'u
 
 export function missingSupportReason(
   task: Task,
-  node: Pick<NodeSpace, 'volumeTypes' | 'runtimeHandlers'>,
+  node: Pick<NodeSpace, 'volumeTypes' | 'runtimeHandlers' | 'ignoresTaskResources'>,
 ): string | undefined {
   const { spec } = task;
   const { runtimeHandler } = spec;
@@ -355,6 +358,8 @@ export function missingSupportReason(
     const isReported = isKubernetesPod(task) && checksRuntimeHandlers(node.runtimeHandlers);
     if (!isReported) return `the node does not have the runtime handler ${runtimeHandler}`;
   }
+  if (node.ignoresTaskResources && hasTaskResources(spec))
+    return "the node's agent is too old to enforce spec.resources; upgrade the node";
   const type = missingVolumeType(inlineVolumeTypesOf(spec), node);
   return type && `the node does not support ${type} volumes`;
 }

@@ -14,7 +14,7 @@ import type { Node } from '../../kinds/nodes/node.ts';
 import { simulatedLabel } from '../../kinds/nodes/node-labels.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isServing, isTerminal } from '../../kinds/tasks/task-phase.ts';
-import { taskRequests } from '../../kinds/tasks/task-request.ts';
+import { taskRequests, usageCeiling } from '../../kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { resourceAmounts } from '../../meta/quantity.ts';
@@ -139,9 +139,7 @@ function readTask(object: AnyObject): TaskFacts {
 
 function heldBy(spec: Task['spec']): Measured {
   const { cpu = 0, memory = 0 } = taskRequests(spec);
-  const limits = spec.containers.map(({ resources }) => resourceAmounts(resources.limits));
-  const limitOf = (resource: string): number =>
-    limits.reduce((sum, each) => sum + (each[resource] ?? Number.POSITIVE_INFINITY), 0);
+  const limitOf = (resource: string): number => usageCeiling(spec, resource) ?? Number.POSITIVE_INFINITY;
   return {
     cpuRequests: cpu,
     memoryRequests: memory,

@@ -23,6 +23,7 @@ import {
   resizePending,
   withResources,
 } from '../../kinds/tasks/task-resize.ts';
+import { hasTaskResources } from '../../kinds/tasks/task-resources.ts';
 import { type NewCondition, withCondition } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { formatAmount, largerAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
@@ -111,6 +112,8 @@ function decideResize(
   const isUnit = before.spec.reservation !== undefined;
   const causes = isUnit ? [] : resizeCauses(next.spec, before.spec);
   if (causes.length > 0) throw invalidError(kind, before.metadata.name, causes);
+  if (hasTaskResources(asTask(proposed).spec))
+    call.warnings.push('spec.resources: has no effect: a resize changes only the resources of containers');
   validateObject(call.served, next);
   admit(call, next, old);
   admitResizeInQueue(call, next, before);

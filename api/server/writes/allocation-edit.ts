@@ -64,7 +64,7 @@ export function allocationEdit(
     isConditionTrue(before.status.conditions, resizeInProgress) &&
     !isConditionTrue(after.status.conditions, resizeInProgress) &&
     isAdmitted(after);
-  return isDone ? { node, edit: (allocation) => trimmed(allocation, key, after) } : undefined;
+  return isDone ? { node, edit: (allocation) => trimmed(allocation, key, before) } : undefined;
 }
 
 function volumeEdit(current: CachedObject): AllocationEdit | undefined {
@@ -104,6 +104,7 @@ export function volumeResizeEdit(
   return { node, edit };
 }
 
+/** Takes the stored task, because its Pod may show resources that an earlier version never allocated. */
 function trimmed(allocation: Allocation, key: string, { spec }: Task): Allocation {
   const held = allocation.tasks[key];
   if (!held) return allocation;

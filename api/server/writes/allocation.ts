@@ -196,6 +196,8 @@ export interface NodeSpace {
   volumeTypes?: readonly string[] | undefined;
   volumeLimits?: readonly { type: string; count: number }[] | undefined;
   runtimeHandlers?: readonly string[];
+  /** Whether the node's agent is too old to enforce task-level resources. */
+  ignoresTaskResources?: boolean;
   /**
    * True if the node runs tasks as plain processes, without containers. Such a node shares its host ports
    * with any other nodes on the same machine, so automatically assigned ports should differ between those

@@ -12,9 +12,11 @@ import type {
 import type { ScalingBehavior } from '../../../api/kinds/autoscaling/scaling-defaults.ts';
 import { names } from '../../../api/kinds/names.ts';
 import { Task } from '../../../api/kinds/resources.ts';
+import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
+import { hasTaskResources } from '../../../api/kinds/tasks/task-resources.ts';
 import { ApiError, asApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { formatLabelSelector, matchesLabels, parseLabelSelector } from '../../../api/meta/label-selector.ts';
-import { formatQuantity, parseQuantity } from '../../../api/meta/quantity.ts';
+import { formatAmount, formatQuantity, parseQuantity } from '../../../api/meta/quantity.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { possiblySelected, requiredLabels } from '../../toolkit/label-index.ts';
@@ -320,10 +322,16 @@ function selecting(
 }
 
 /**
- * Returns the task's total request for a resource. Throws ApiError Invalid if a container has no request,
- * because utilization is then undefined.
+ * Returns the task's total request for a resource, or that of one container. Throws ApiError Invalid if a request is
+ * missing, because utilization is then undefined. With task-level resources, the containers need no requests.
  */
 function requestOf({ metadata, spec }: Task, resource: string, container?: string): number {
+  if (container === undefined && hasTaskResources(spec)) {
+    const amount = taskRequests(spec)[resource];
+    if (amount === undefined)
+      throw new ApiError('Invalid', `missing pod-level request for ${resource} in Pod ${metadata.name}`);
+    return numberOf(formatAmount(resource, amount));
+  }
   const sidecars = (spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always');
   const counted = [...spec.containers, ...sidecars].filter(
     ({ name }) => container === undefined || name === container,

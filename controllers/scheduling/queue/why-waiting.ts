@@ -7,6 +7,11 @@ import { borrowingText } from '../../../api/kinds/scheduling/queue-borrowing.ts'
 import { limitOf, QueueTree } from '../../../api/kinds/scheduling/queue-tree.ts';
 import { totalUsage } from '../../../api/kinds/scheduling/queue-usage.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
+import {
+  hasTaskResources,
+  isTaskLevelResource,
+  type Resources,
+} from '../../../api/kinds/tasks/task-resources.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import {
   formatAmount,
@@ -210,19 +215,22 @@ function smallerTasks(
 }
 
 /**
- * Returns a copy of a single-container job, with the container's resource requests overridden by those in
- * `smaller`. A job with several containers is returned unchanged.
+ * Returns a copy of the job in which `smaller` overrides the task-level requests, or else those of its only container.
+ * A job with several containers and no such task-level request is returned unchanged.
  */
 function withRequests(job: Job, smaller: Record<string, string>): Job {
   const { template } = job.spec;
   const [first, ...others] = template.spec.containers;
-  if (!first || others.length > 0) return job;
-  const requests = { ...first.resources?.requests, ...smaller };
-  const containers = [{ ...first, resources: { ...first.resources, requests } }];
-  return {
-    ...job,
-    spec: { ...job.spec, template: { ...template, spec: { ...template.spec, containers } } },
-  };
+  const lowered = (resources: Resources = {}): Resources => ({
+    ...resources,
+    requests: { ...resources.requests, ...smaller },
+  });
+  const isShared = hasTaskResources(template.spec) && Object.keys(smaller).every(isTaskLevelResource);
+  if (!first || (others.length > 0 && !isShared)) return job;
+  const change = isShared
+    ? { resources: lowered(template.spec.resources) }
+    : { containers: [{ ...first, resources: lowered(first.resources) }] };
+  return { ...job, spec: { ...job.spec, template: { ...template, spec: { ...template.spec, ...change } } } };
 }
 
 /**

@@ -1,6 +1,7 @@
 /** What each container of a task or template runs: image, command, ports, resources, environment and mounts. */
 import type { ComponentChildren } from 'preact';
 import type { Task } from '../../../api/kinds/resources.ts';
+import { hasTaskResources } from '../../../api/kinds/tasks/task-resources.ts';
 import { type NamedReference, referencesOf } from '../../../api/kinds/tasks/volume-references.ts';
 import type { VolumeReference } from '../../../api/kinds/tasks/volume-types/volume-type.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
@@ -28,7 +29,7 @@ export function Containers({ of: spec, namespace, status }: ContainersProps) {
     const [kind = '', name] = Object.entries(sources).find(([, one]) => one) ?? [];
     return name && <ObjectLink to={{ kind, name, namespace }} />;
   };
-  return [...containers, ...initContainers].map((container, at) => {
+  const cards = [...containers, ...initContainers].map((container, at) => {
     const { name, image, command = [], args = [], ports, resources, volumeMounts } = container;
     const own = statuses.find((one) => one.name === name);
     const words = [...command, ...args].map(shellWord).join(' ');
@@ -68,6 +69,14 @@ export function Containers({ of: spec, namespace, status }: ContainersProps) {
       </Card>
     );
   });
+  if (!spec || !hasTaskResources(spec)) return cards;
+  const { requests, limits } = spec.resources ?? {};
+  return [
+    <Card key="shared resources" title="Resources that all containers share">
+      <Facts of={{ Requests: amountsText(requests), Limits: amountsText(limits) }} />
+    </Card>,
+    ...cards,
+  ];
 }
 
 /** Reports whether the reference names an object whose data is the content of the volume. */

@@ -47,12 +47,13 @@ interface TaskSample {
 function sampleTask(task: TaskPlan, { cgroups }: Plan, clock: Clock): TaskSample {
   const startMs = clock.monotonicMs();
   const measured = task.containers.slice(0, maxContainers);
-  const containers = measured.map(({ name, pid, cgroup }) => {
+  const containers = measured.map(({ name, pid, cgroup, sharesLimits }) => {
     const hierarchy = cgroups && (cgroups.version === 1 ? join(cgroups.root, 'pids') : cgroups.root);
     // A container engine runs the processes in a cgroup of its own, below the one that the agent names.
     const directory = hierarchy && populatedCgroup(join(hierarchy, cgroup));
     // The limits of a task with one container equal the container's, and either cgroup may count a refusal.
-    const parents = task.containers.length === 1 ? [task.cgroup] : [];
+    // The same holds for a container that shares its task's limits.
+    const parents = task.containers.length === 1 || sharesLimits ? [task.cgroup] : [];
     const group =
       cgroups && directory
         ? sampleGroup(cgroups, [relative(hierarchy, directory), ...parents], clock)

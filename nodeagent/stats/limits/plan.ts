@@ -14,7 +14,8 @@ export interface TaskPlan {
   hostNetwork: boolean;
   /** Set if the task runs in a sandbox, whose processes and sockets the node's kernel does not know. */
   hasOwnKernel: boolean;
-  containers: { name: string; pid: number; cgroup: string }[];
+  /** `sharesLimits` is set if the task has limits, and the container has no lower ones. */
+  containers: { name: string; pid: number; cgroup: string; sharesLimits?: boolean }[];
   mounts: MountPlan[];
 }
 

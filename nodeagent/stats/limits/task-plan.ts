@@ -1,5 +1,6 @@
 /** Says where the kernel shows the resources of a task. Pure functions. */
 import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
+import { effectiveLimit } from '../../../api/kinds/tasks/task-resources.ts';
 import { containerCgroup, taskCgroup } from '../../hooks/cgroup.ts';
 import type { NodeFacts } from '../../node/node-facts.ts';
 import { runtimeTypeOf } from '../../runtime/oci/runtimes/runtime-types.ts';
@@ -12,9 +13,12 @@ export type PlanFacts = Pick<NodeFacts, 'cgroupParent' | 'volumeDirectory'> & { 
 export function taskPlanOf(record: TaskRecord, node: PlanFacts): TaskPlan {
   const { hostNetwork = true, runtimeHandler } = record.task.spec;
   const { hasOwnKernel = false } = runtimeTypeOf(runtimeHandler);
-  const running = record.containers.flatMap(({ name, life }) =>
-    life.state === 'running' ? { name, pid: life.pid, cgroup: containerCgroup(node, record, life.cid) } : [],
-  );
+  const running = record.containers.flatMap((container) => {
+    const { name, life } = container;
+    if (life.state !== 'running') return [];
+    const cgroup = containerCgroup(node, record, life.cid);
+    return { name, pid: life.pid, cgroup, ...(sharesLimits(record, container) && { sharesLimits: true }) };
+  });
   const mounts = record.containers
     .filter(({ life, role }) => role !== 'ephemeral' && life.state !== 'ended')
     .flatMap((container) => {
@@ -59,4 +63,13 @@ function mountsOf(
     ...(hasOwnShm ? [{ path: '/dev/shm', pid }] : []),
     ...mounted,
   ];
+}
+
+function sharesLimits(record: TaskRecord, container: ContainerRecord): boolean {
+  const { spec } = record.task;
+  const names = Object.keys(spec.resources?.limits ?? {});
+  return (
+    names.length > 0 &&
+    names.every((name) => effectiveLimit(spec, containerSpec(record, container), name)?.isShared)
+  );
 }

@@ -4,6 +4,7 @@ import { isKind } from '../../../api/kinds/health/related.ts';
 import { traitsOf } from '../../../api/kinds/names.ts';
 import { Job, Task } from '../../../api/kinds/resources.ts';
 import { jobOwnerKinds } from '../../../api/kinds/resources-by-trait.ts';
+import type { ResourcePart } from '../../../api/kinds/tasks/task-resources.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
 import { localShellWord } from '../../../lib/platform.ts';
 import { idOf, type Remedy, referenceTo } from '../diagnosis.ts';
@@ -22,6 +23,22 @@ export function templateRemedies(object: KubeObject, graph: ObjectGraph): Remedi
     ? workload.spec.type === 'Batch'
     : workload.kind === Task.kind || traitsOf(workload).workload?.type === 'Batch';
   return isImmutable || controllerOf(workload) ? undefined : new Remedies(workload, graph);
+}
+
+/** Returns the command that changes a task-level request or limit, if the task's template has that amount. */
+export function sharedAmountRemedy(
+  task: Task,
+  graph: ObjectGraph,
+  { part, resource, amount }: { part: ResourcePart; resource: string; amount: string },
+): Remedy | undefined {
+  const field = new RegExp(`/template/spec/resources/${part}/${resource}$`);
+  const remedy = templateRemedies(task, graph)?.replace(
+    field,
+    task.spec.resources?.[part]?.[resource],
+    amount,
+  );
+  const description = `Set the ${resource} ${part.slice(0, -1)} that the containers share to ${amount}`;
+  return remedy && { ...remedy, description };
 }
 
 /** Joins remedies that help only together. */

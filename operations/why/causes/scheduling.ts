@@ -60,6 +60,12 @@ function adviceFor(task: Task, filters: readonly string[], graph: ObjectGraph): 
           "gantry get nodes -o 'custom-columns=NAME:.metadata.name,HANDLERS:.status.runtimeHandlers[*].name'",
       },
     };
+  if (filters.includes('NodeFeatures'))
+    return {
+      message:
+        "only agents of version 0.3.0 or later enforce its spec.resources; finish the upgrade of the nodes with 'gantry upgrade'",
+      inspect: { description: "List the versions of the nodes' agents", command: 'gantry get nodes' },
+    };
   if (filters.join() === 'NodeAffinity' && Object.keys(nodeSelector).length > 0)
     return {
       message: `its nodeSelector is ${labelsText(nodeSelector)}`,

@@ -9,6 +9,7 @@ import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import { claimNamesOf } from '../../../api/kinds/tasks/task-references.ts';
 import { listeningPort } from '../../../api/kinds/tasks/task-request.ts';
+import { effectiveLimit } from '../../../api/kinds/tasks/task-resources.ts';
 import type { ContainerStatus } from '../../../api/kinds/tasks/task-schema.ts';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
 import { isProblem } from '../../../api/meta/health.ts';
@@ -19,7 +20,7 @@ import type { ObjectGraph } from '../object-graph.ts';
 import type { Cause, Finding } from './finding.ts';
 import { listImages, pullRemedies } from './pulls.ts';
 import { brokenReference } from './references.ts';
-import { Remedies, templateRemedies } from './remedies.ts';
+import { Remedies, sharedAmountRemedy, templateRemedies } from './remedies.ts';
 import { examineUnscheduled, hostPortAdvice } from './scheduling.ts';
 import { claimCause } from './storage.ts';
 
@@ -184,7 +185,7 @@ function adviceFor(container: FailingContainer, reason: string, graph: ObjectGra
 }
 
 function memoryAdvice({ task, spec, status }: FailingContainer, graph: ObjectGraph): Partial<Cause> {
-  const limit = spec.resources.limits?.['memory'];
+  const { amount: limit, isShared } = effectiveLimit(task.spec, spec, 'memory') ?? {};
   const peak = status.peakMemory && `its peak usage was ${status.peakMemory}`;
   if (limit === undefined)
     return {
@@ -193,6 +194,16 @@ function memoryAdvice({ task, spec, status }: FailingContainer, graph: ObjectGra
         .join('; '),
     };
   const doubled = formatRoundedBytes(2 * wholeUnits(limit));
+  const shared = task.spec.resources?.limits?.['memory'];
+  if (shared !== undefined && (isShared || wholeUnits(doubled) > wholeUnits(shared))) {
+    const amount = formatRoundedBytes(2 * wholeUnits(shared));
+    return {
+      message: [peak ?? [], `all its containers together may use ${shared}`].flat().join('; '),
+      fix: isShared
+        ? sharedAmountRemedy(task, graph, { part: 'limits', resource: 'memory', amount })
+        : undefined,
+    };
+  }
   const remedies = templateRemedies(task, graph);
   const description = `Raise the memory limit to ${doubled}`;
   const fix = task.spec.containers.includes(spec)
@@ -204,19 +215,29 @@ function memoryAdvice({ task, spec, status }: FailingContainer, graph: ObjectGra
 
 /** A limit below one core can hold back a single thread, so it is suspected first. */
 function cpuCause({ task, spec }: FailingContainer, symptom: string, graph: ObjectGraph): Cause {
-  const [request, limit] = [spec.resources.requests?.['cpu'], spec.resources.limits?.['cpu']];
+  const sharedRequest = task.spec.resources?.requests?.['cpu'];
+  const request = sharedRequest ?? spec.resources.requests?.['cpu'];
+  const { amount: limit, isShared: isSharedLimit } = effectiveLimit(task.spec, spec, 'cpu') ?? {};
   const wanted = Math.max(250, 2 * milliCpu(request ?? '0'));
   const isLimited = limit !== undefined && milliCpu(limit) < Math.max(1000, wanted);
   const [field, amount] = isLimited ? ['limit', Math.max(wanted, 2 * milliCpu(limit))] : ['request', wanted];
   const detail = isLimited
     ? `its CPU limit is ${limit}`
     : `it requests ${request ? `${request} of` : 'no'} CPU, and competes for the cores of node ${task.spec.nodeName}`;
-  const remedies = task.spec.containers.includes(spec) ? templateRemedies(task, graph) : undefined;
+  // The API server refuses a container's limit above the task's.
+  const fits = Number(amount) <= (milliCpu(task.spec.resources?.limits?.['cpu'] ?? 0) || Infinity);
+  const remedies = fits && task.spec.containers.includes(spec) ? templateRemedies(task, graph) : undefined;
   const flags = ['-c', spec.name, `--${field}s`, `cpu=${amount}m`];
   return {
     reason: 'CPUStarvation',
     message: `${symptom}; ${detail}`,
-    fix: remedies?.run(`Raise the CPU ${field} to ${amount}m`, 'set resources', ...flags),
+    fix: (isLimited ? isSharedLimit : sharedRequest !== undefined)
+      ? sharedAmountRemedy(task, graph, {
+          part: isLimited ? 'limits' : 'requests',
+          resource: 'cpu',
+          amount: `${amount}m`,
+        })
+      : remedies?.run(`Raise the CPU ${field} to ${amount}m`, 'set resources', ...flags),
   };
 }
 

@@ -28,7 +28,7 @@ import { staleReason } from './started-config.ts';
 /** How long before a failure a change is worth mentioning if nothing ties it to the failure. */
 const suspectMs = 3600_000;
 /** The fields of a workload that take effect without new tasks. */
-const inPlaceFields = /^spec\.(replicas|suspend)$|\.resources\b/;
+const inPlaceFields = /^spec\.(replicas|suspend)$|(?<!template\.spec)\.resources\b/;
 
 export function changeDifferences(inquiry: Inquiry): Difference[] {
   const { failure, histories, graph } = inquiry;

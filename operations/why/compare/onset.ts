@@ -7,6 +7,7 @@ import { restartedAtAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import { type Job, Task } from '../../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
+import { effectiveLimit } from '../../../api/kinds/tasks/task-resources.ts';
 import { type Setting, settingsOf } from '../../../api/kinds/tasks/task-settings.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { AnyObject, KubeObject } from '../../../api/meta/object-meta.ts';
@@ -100,10 +101,10 @@ function isDecisive({ before, fields, timeMs }: RecentChange, { failure, graph }
   // A lower limit can go unnoticed until the load rises.
   if (task && cause.reason === 'OOMKilled') {
     const container = failingContainer(task, graph)?.spec;
-    const former = (before as Job | undefined)?.spec.template?.spec.containers.find(
-      ({ name }) => name === container?.name,
-    );
-    const [old, now] = [former, container].map((each) => each?.resources?.limits?.['memory']);
+    const template = (before as Job | undefined)?.spec.template?.spec;
+    const former = template?.containers.find(({ name }) => name === container?.name);
+    const old = effectiveLimit(template ?? {}, former, 'memory')?.amount;
+    const now = effectiveLimit(task.spec, container, 'memory')?.amount;
     return (
       fields.some(({ path }) => path.includes('.resources')) &&
       now !== undefined &&

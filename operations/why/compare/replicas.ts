@@ -2,6 +2,7 @@
 import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
+import { hasTaskResources } from '../../../api/kinds/tasks/task-resources.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { groupBy } from '../../../lib/group-by.ts';
@@ -30,7 +31,9 @@ function traitsOfTask(task: Task, histories: Histories): Record<Trait, string | 
     return imageID && `${image} (${/sha256:\w{12}/.exec(imageID)?.[0] ?? imageID})`;
   });
   const amounts = (part: 'requests' | 'limits'): string =>
-    spec.containers.map(({ resources }) => labelsText(resources?.[part] ?? {}) || 'none').join(' and ');
+    [...(hasTaskResources(spec) ? [spec] : []), ...spec.containers]
+      .map(({ resources }) => labelsText(resources?.[part] ?? {}) || 'none')
+      .join(' and ');
   const unread = unreadChanges(task, histories).map(({ object }) => referenceTo(object));
   const revision = metadata.labels?.[templateHashLabel];
   return {

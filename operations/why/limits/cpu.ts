@@ -3,7 +3,7 @@ import type { ContainerUse, ProcessUse } from '../../../api/kinds/tasks/limit-re
 import { sumBy } from '../../../lib/sum.ts';
 import { workloadOf } from '../causes/remedies.ts';
 import { idKey, idOf } from '../diagnosis.ts';
-import { raised, specified } from './raise.ts';
+import { isShared, raised, specified } from './raise.ts';
 import { largest, perContainer, percent, placeOf, processText, sentence } from './reading.ts';
 import { waitingConnections } from './symptoms.ts';
 import { mainUser } from './users.ts';
@@ -29,12 +29,18 @@ export const cpuThrottling = perContainer((container, observation) => {
   if (!cpu || !isThrottled(container)) return undefined;
   const raise = { container: name, resource: 'cpu', title: 'CPU', atLeast: 500 };
   const limit = specified(observation, raise);
+  // A shared limit throttles all containers, so report it for the one that uses the most.
+  const sharers = observation.report.containers.filter((each) =>
+    isShared(observation.task, { ...raise, container: each.name }),
+  );
+  const isSharer = sharers.includes(container);
+  if (isSharer && largest(sharers, (each) => each.cpu?.usedMilli ?? 0) !== container) return undefined;
   const busiest = largest(processes, ({ runShare }) => runShare);
   return {
     reason: 'CPUThrottled',
     level: 'Saturated',
     message: sentence(
-      `${placeOf(observation, container)} is throttled ${percent(cpu.throttledShare)} of the time by ${limit ? `its CPU limit of ${limit}m` : 'a CPU limit that is not in its spec'}`,
+      `${placeOf(observation, container)} is throttled ${percent(cpu.throttledShare)} of the time by ${limit ? `${isSharer ? "its task's" : 'its'} CPU limit of ${limit}m` : 'a CPU limit that is not in its spec'}`,
       busiest && processes.length > 1 && `${processText(busiest)} uses the most`,
     ),
     fix: limit ? raised(observation, raise) : undefined,

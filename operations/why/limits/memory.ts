@@ -1,7 +1,8 @@
 /** Reads whether a running container lacks memory. One that was killed for it says so in its status. Pure functions. */
 import type { ContainerUse, MemoryUse } from '../../../api/kinds/tasks/limit-report.ts';
+import { sumBy } from '../../../lib/sum.ts';
 import type { Remedy } from '../diagnosis.ts';
-import { raised } from './raise.ts';
+import { isShared, raised } from './raise.ts';
 import {
   bytesText,
   largest,
@@ -39,7 +40,7 @@ export const oomKills = perContainer((container, observation) => {
     message: sentence(
       `${placeOf(observation, container)} ran out of memory: the kernel killed ${oomKills} of its processes, the last about ${Math.ceil((oomKillAgeMs + 1) / 10_000) * 10}s ago`,
       limitBytes
-        ? `its memory limit is ${bytesText(limitBytes)}`
+        ? `its memory limit is ${bytesText(limitBytes)}${sharesLimit(container, observation) ? ', which all containers share' : ''}`
         : `it has no limit, so node ${task.spec.nodeName} lacked memory`,
       user && `${user.text} uses ${bytesText(user.amount)}`,
     ),
@@ -50,7 +51,13 @@ export const oomKills = perContainer((container, observation) => {
 export const memoryLimit = perContainer((container, observation) => {
   const { memory, processes } = container;
   if (!memory?.limitBytes) return undefined;
-  const { heldBytes, sharedBytes, limitBytes, newRefaults } = memory;
+  const { sharedBytes, limitBytes, newRefaults } = memory;
+  const users = sharesLimit(container, observation) ? observation.report.containers : [container];
+  const heldBy = (each: ContainerUse): number => each.memory?.heldBytes ?? 0;
+  // Report a shared limit once, for the container that uses the most of it.
+  const sharers = users.filter((each) => each === container || sharesLimit(each, observation));
+  if (largest(sharers, heldBy) !== container) return undefined;
+  const heldBytes = sumBy(users, heldBy);
   // A program that reads more files than fit into its cache also reloads pages, but has memory to spare.
   const thrashes = isThrashing(memory) && heldBytes >= limitBytes / 2;
   if (!thrashes && heldBytes < 0.9 * limitBytes) return undefined;
@@ -60,7 +67,9 @@ export const memoryLimit = perContainer((container, observation) => {
     level: thrashes ? 'Saturated' : 'High',
     error: memoryError,
     message: sentence(
-      `${placeOf(observation, container)} uses ${percent(heldBytes / limitBytes)} of its memory limit of ${bytesText(limitBytes)}`,
+      users.length > 1
+        ? `the containers of task ${observation.task.metadata.name} use ${percent(heldBytes / limitBytes)} of their shared memory limit of ${bytesText(limitBytes)}, and ${container.name} uses ${bytesText(memory.heldBytes)}`
+        : `${placeOf(observation, container)} uses ${percent(heldBytes / limitBytes)} of its memory limit of ${bytesText(limitBytes)}`,
       thrashes &&
         `it thrashes: the kernel reclaimed ${newRefaults} pages that it needed again within a second`,
       sharedBytes >= heldBytes / 3
@@ -70,6 +79,10 @@ export const memoryLimit = perContainer((container, observation) => {
     fix: moreMemory(container, observation),
   };
 });
+
+function sharesLimit({ name }: ContainerUse, { task }: Observation): boolean {
+  return isShared(task, { container: name, resource: 'memory' });
+}
 
 function moreMemory({ name, memory }: ContainerUse, observation: Observation): Remedy | undefined {
   const { limitBytes } = memory ?? {};

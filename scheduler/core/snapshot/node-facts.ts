@@ -3,6 +3,7 @@
  * task schedulable.
  */
 
+import { agentLacks, taskResourcesAnnotation } from '../../../api/kinds/nodes/agent-features.ts';
 import type { Node, Taint } from '../../../api/kinds/nodes/node.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import { runtimeHandlersOf } from '../../../api/kinds/nodes/runtime-handlers.ts';
@@ -34,6 +35,8 @@ export interface NodeFacts {
   volumeTypes?: readonly string[];
   volumeLimits?: Node['status']['volumeLimits'];
   runtimeHandlers?: readonly string[];
+  /** Whether the node's agent is too old to enforce task-level resources. */
+  ignoresTaskResources?: boolean;
   /**
    * The time at which the node joined the cluster, in milliseconds since the epoch. Set only for nodes in a
    * node pool. Unlike other nodes, the autoscaler may remove these when they are idle.
@@ -43,7 +46,8 @@ export interface NodeFacts {
 
 export type NodeChange = 'allocatable' | 'labels' | 'taints' | 'uncordoned' | 'ready';
 
-export function nodeFacts({ metadata, spec, status }: Node): NodeFacts {
+export function nodeFacts(node: Node): NodeFacts {
+  const { metadata, spec, status } = node;
   const joinedMs =
     metadata.labels?.[poolLabel] === undefined ? Number.NaN : Date.parse(metadata.creationTimestamp ?? '');
   return {
@@ -63,6 +67,7 @@ export function nodeFacts({ metadata, spec, status }: Node): NodeFacts {
     ...(status.volumeTypes ? { volumeTypes: status.volumeTypes } : {}),
     ...(status.volumeLimits ? { volumeLimits: status.volumeLimits } : {}),
     ...(status.runtimeHandlers ? { runtimeHandlers: runtimeHandlersOf(status) } : {}),
+    ...(agentLacks(node, taskResourcesAnnotation) ? { ignoresTaskResources: true } : {}),
     ...(Number.isNaN(joinedMs) ? {} : { joinedMs }),
   };
 }
@@ -79,6 +84,7 @@ export function helpfulChanges(before: NodeFacts, after: NodeFacts): ReadonlySet
   if (differ(before.volumeTypes, after.volumeTypes)) changes.add('allocatable');
   if (differ(before.volumeLimits, after.volumeLimits)) changes.add('allocatable');
   if (differ(before.runtimeHandlers, after.runtimeHandlers)) changes.add('allocatable');
+  if (before.ignoresTaskResources && !after.ignoresTaskResources) changes.add('allocatable');
   if (differ(before.labels, after.labels)) changes.add('labels');
   if (differ(before.taints, after.taints)) changes.add('taints');
   if (before.unschedulable && !after.unschedulable) changes.add('uncordoned');

@@ -62,6 +62,7 @@ export class NodeTable implements Snapshot {
   readonly runtimeHandlers: (readonly string[] | undefined)[] = [];
   /** The number of nodes that have each runtime handler. A handler that no node has is absent. */
   readonly handlerCounts = new Map<string, number>();
+  readonly ignoresTaskResources: boolean[] = [];
   readonly volumeLimits: NodeFacts['volumeLimits'][] = [];
   readonly imageBytes: ReadonlyMap<string, number>[] = [];
   readonly crashes = new CrashRecord();
@@ -246,6 +247,7 @@ export class NodeTable implements Snapshot {
     this.provisionsVolumes[slot] = Number(facts.provisionsVolumes);
     this.volumeTypes[slot] = facts.volumeTypes;
     this.#setRuntimeHandlers(slot, facts.runtimeHandlers);
+    this.ignoresTaskResources[slot] = facts.ignoresTaskResources ?? false;
     this.volumeLimits[slot] = facts.volumeLimits;
     this.claims.noteVolumeTypes(facts.volumeTypes);
     this.machines.set(slot, facts.joinedMs);

@@ -24,6 +24,7 @@ import { ephemeralClaimsOf } from '../../../api/kinds/tasks/task-claims.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import { taskHostPorts, taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { admittedSpec, isAdmitted } from '../../../api/kinds/tasks/task-resize.ts';
+import { hasTaskResources } from '../../../api/kinds/tasks/task-resources.ts';
 import type { Affinity, Toleration } from '../../../api/kinds/tasks/task-spec.ts';
 import { claimTemplateOf } from '../../../api/kinds/tasks/volume-references.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
@@ -105,6 +106,8 @@ export interface SchedulingTask extends Footprint {
   runtimeHandler?: string;
   /** Whether the task is bound even if no node has its runtime handler, as Kubernetes binds a Pod. */
   bindsWithoutHandler?: true;
+  /** Whether the task has task-level resources, which its node's agent must enforce. */
+  hasTaskResources?: true;
   /** The names of the claims that the task may use only if it owns them. */
   ephemeralClaims?: readonly string[];
   /** The `namespace/name` of the reservation whose capacity the task may use. */
@@ -203,6 +206,7 @@ function commonPartOf(task: Task): CommonPart {
     ...(ephemeralClaims.length > 0 ? { ephemeralClaims } : {}),
     ...(spec.runtimeHandler === undefined ? {} : { runtimeHandler: spec.runtimeHandler }),
     ...(bindsWithoutHandler(task) ? { bindsWithoutHandler: true as const } : {}),
+    ...(hasTaskResources(spec) ? { hasTaskResources: true as const } : {}),
     ...(isBuildTask(spec) ? { isBuild: true as const } : {}),
     relations,
     images: spec.containers.flatMap(({ image = '' }) => normalReference(image) ?? []),

@@ -52,6 +52,8 @@ export interface Snapshot {
   readonly runtimeHandlers: readonly (readonly string[] | undefined)[];
   /** The number of nodes that have each runtime handler. A handler that no node has is absent. */
   readonly handlerCounts: ReadonlyMap<string, number>;
+  /** For each node, whether its agent is too old to enforce task-level resources. */
+  readonly ignoresTaskResources: readonly boolean[];
   /** For each node, how many volumes of a type it can use at once. */
   readonly volumeLimits: readonly (readonly { type: string; count: number }[] | undefined)[];
   /** The number of long-running tasks (`restartPolicy: Always`) on each node. All others count as short-lived. */

@@ -6,6 +6,7 @@ import { testAuthority } from '../../kit/test-authority.ts';
 import { compareServers, describeDifferences } from './comparison.ts';
 import { reconciled } from './kind-comparison.ts';
 import { mergeRuleDifferences } from './merge-rules.ts';
+import { podResourceOutcomes } from './pod-resources.ts';
 import { type Servers, startGantry, startKubernetes } from './servers.ts';
 import { type Difference, isTolerated } from './tolerated.ts';
 
@@ -32,6 +33,12 @@ describe('Gantry responds as kube-apiserver does', needs(program('kube-apiserver
 
   it('with the same rules for merging lists and objects', async () => {
     expect(await mergeRuleDifferences(servers)).toEqual([]);
+  });
+
+  it('to Pods with Pod-level resources', async () => {
+    const expected = await podResourceOutcomes(servers.kubernetes);
+    expect(expected['shared: limits only']).toMatchObject({ status: 201, qosClass: 'Guaranteed' });
+    expect(await podResourceOutcomes(servers.gantry)).toEqual(expected);
   });
 
   it('to generated objects of every kind', { timeout: 3_600_000 }, async () => {

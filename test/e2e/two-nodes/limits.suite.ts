@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
-import { eventually } from '../../kit/eventually.ts';
+import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import type { LocalCluster } from '../local-cluster.ts';
 
 /** Returns the CPU time of the container's cgroup in seconds, from cpuacct (v1) or cpu.stat (v2). */
@@ -25,7 +25,57 @@ async function measuredCores(pid: number): Promise<number> {
   return (cpuSeconds(pid) - usedBefore) / ((systemClock.monotonicMs() - startMs) / 1000);
 }
 
+const waitFor = (file: string): string => `until [ -e /shared/${file} ]; do sleep 0.1; done`;
+const allocate = 'dd if=/dev/zero of=/dev/null bs=40M count=1';
+
+/** Each container needs 40 MiB of the 64 that they share. The eater gets them until the holder has taken its own. */
+const sharingPod = {
+  apiVersion: 'v1',
+  kind: 'Pod',
+  metadata: { name: 'sharing' },
+  spec: {
+    restartPolicy: 'Never',
+    resources: { limits: { cpu: '1', memory: '64Mi' } },
+    volumes: [{ name: 'shared', emptyDir: { medium: 'Memory' } }],
+    containers: Object.entries({
+      eater: `${allocate} && echo "alone within $LIMIT" && touch /shared/alone; ${waitFor('full')}; exec ${allocate}`,
+      holder: `${waitFor('alone')}; head -c 41943040 /dev/zero >/shared/data; touch /shared/full; ${waitFor('end')}; exit 137`,
+    }).map(([name, script]) => ({
+      name,
+      image: 'busybox',
+      imagePullPolicy: 'Never',
+      command: ['sh', '-c', script],
+      env: [
+        { name: 'LIMIT', valueFrom: { resourceFieldRef: { resource: 'limits.memory', divisor: '1Mi' } } },
+      ],
+      volumeMounts: [{ name: 'shared', mountPath: '/shared' }],
+    })),
+  },
+};
+
 export function limitsSuite(cluster: LocalCluster): void {
+  it("make the containers of a Pod share the Pod's memory limit", async () => {
+    const output = async (...args: string[]): Promise<string> => (await cluster.succeed(...args)).stdout;
+    const endOf = (container: string) =>
+      eventually(`the ${container} has ended`, async () => {
+        const { status } = await cluster.json<Task>('get', 'task', 'sharing');
+        return status.containerStatuses?.find(({ name }) => name === container)?.state.terminated;
+      });
+    const applied = await cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(sharingPod) });
+    expect([applied.exitCode, applied.stderr]).toEqual([0, '']);
+    expect(await endOf('eater')).toMatchObject({ reason: 'OOMKilled', exitCode: 137 });
+    expect(await output('logs', 'task/sharing', '-c', 'eater')).toContain('alone within 64');
+    expect(await output('describe', 'task', 'sharing')).toMatch(/Shared resources:\s+Requests:.*64Mi/);
+    // The holder still runs, and uses about two thirds of both the request and the limit.
+    await eventuallyPasses(async () =>
+      expect(await output('top', 'task', 'sharing')).toMatch(/Mi +(6\d)% +\1%/),
+    );
+    // The exec may end with the container. Code 137 alone must not count as a kill for lack of memory.
+    await cluster.gantry(['exec', 'sharing', '-c', 'holder', '--', 'touch', '/shared/end']);
+    expect(await endOf('holder')).toMatchObject({ reason: 'Error', exitCode: 137 });
+    await output('delete', 'pod', 'sharing');
+  });
+
   it('kill a task that exceeds its memory limit, with OOMKilled and exit code 137', async () => {
     await cluster.succeed('apply', '-f', 'manifests/03-limits.yaml');
     const task = await eventually('the eater is over', async () => {

@@ -1,6 +1,9 @@
 /** Tests `gantry plan -f`, including manifests that also contain the objects that their tasks depend on. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Job, Namespace, Queue, Task } from '../../../api/kinds/resources.ts';
+import { podAnnotation } from '../../../api/kinds/names.ts';
+import { Deployment, Job, Namespace, Queue, Task } from '../../../api/kinds/resources.ts';
+import { ownerReference } from '../../../api/meta/object-meta.ts';
+import { jobSpecOf } from '../../../controllers/workloads/kubernetes/job-of.ts';
 import { type CommandLine, commandLine } from '../../cli/command-line.ts';
 import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 
@@ -47,6 +50,36 @@ test("a Pod and a Task are planned like a job's tasks, and count as unchanged on
   ]);
   await line.gantry('apply -f -', { stdin: manifest });
   expect(await planned(manifest)).toEqual({ tasks: [], kept: 2, queued: 0, ended: 0 });
+});
+
+test('pod-level resources are planned, but replace no pod that an earlier version created without them', async () => {
+  const deployment = (cpu: string) => `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {
+    replicas: 2, selector: {matchLabels: {app: web}},
+    template: {metadata: {labels: {app: web}}, spec: {resources: {limits: {cpu: '${cpu}'}}, containers: [{name: main, image: busybox}]}}}}`;
+  expect((await planned(deployment('3'))).tasks.map(({ node }) => node)).toEqual(['n1', null]);
+  await line.gantry('apply -f -', { stdin: deployment('3') });
+  const { client } = line.cluster;
+  const metadata = { namespace: 'default', name: 'web' };
+  const workload = await client.get(Deployment, metadata);
+  const spec = jobSpecOf({
+    workload,
+    replicas: 2,
+    update: {},
+    template: workload.spec.template,
+    haveNetworks: false,
+  }) as Job['spec'];
+  const { resources, ...rest } = spec.template.spec;
+  const { labels, annotations } = spec.template.metadata;
+  const template = {
+    metadata: { labels, annotations: { ...annotations, [podAnnotation]: JSON.stringify({ resources }) } },
+    spec: rest,
+  };
+  await client.create(Job, {
+    metadata: { ...metadata, ownerReferences: [ownerReference(workload)] },
+    spec: { ...spec, template },
+  });
+  expect((await planned(deployment('3'))).tasks.map(({ node }) => node)).toEqual(['n1', 'n1']);
+  expect((await planned(deployment('4'))).tasks.map(({ node }) => node)).toEqual(['n1', null]);
 });
 
 test('in a namespace with a queue, a Pod is planned if the queue has capacity for it', async () => {

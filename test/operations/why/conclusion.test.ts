@@ -281,3 +281,14 @@ test('why connection uses the listening ports of a server that declares none', a
   await shop.start('db', { listeningPorts: [{ port: 5432 }] });
   expect(await shop.gantry('why connection web job/db')).toContain('port 5432/TCP: allowed');
 });
+
+test('a container that runs out of a shared memory limit leads to a command that raises that limit', async () => {
+  const shared = 'hostNetwork: false, resources: {limits: {memory: 64Mi}}';
+  await shop.apply(job('solo').replace('hostNetwork: false', shared));
+  await shop.start('solo', inState({ terminated: { exitCode: 137, reason: 'OOMKilled' } }));
+  const { cause, fix } = await shop.why('solo');
+  expect(cause).toContain('ran out of memory (shared limit 64Mi)');
+  expect(fix).toContain(
+    '{"op":"replace","path":"/spec/template/spec/resources/limits/memory","value":"128Mi"}',
+  );
+});

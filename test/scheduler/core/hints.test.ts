@@ -33,6 +33,7 @@ const events: Readonly<Record<string, (cluster: CoreCluster, node: TestNodeOptio
   'n1 loses its taint': ({ state }, node) => state.setNode(nodeOf('n1', { ...node, taints: [] })),
   'n1 is uncordoned': ({ state }, node) => state.setNode(nodeOf('n1', { ...node, cordoned: false })),
   'n1 is ready': ({ state }, node) => state.setNode(nodeOf('n1', { ...node, ready: true })),
+  'n1 is upgraded': ({ state }, node) => state.setNode(nodeOf('n1', { ...node, oldAgent: undefined })),
   'n1 is heard of, unchanged': ({ state }, node) => state.setNode(nodeOf('n1', node)),
 };
 
@@ -53,6 +54,11 @@ const refusedBy: Readonly<Record<string, Case>> = {
   },
   NodeAffinity: { task: { nodeSelector: { disk: 'ssd' } }, wakes: ['n1 gets labels'] },
   NodeRuntime: { task: { runtimeHandler: 'runsc', job: 'own' }, wakes: ['n1 grows'] },
+  NodeFeatures: {
+    node: { oldAgent: 'v1.34.0-gantry.0.2.0' },
+    task: { resources: { limits: { cpu: '1' } } },
+    wakes: ['n1 is upgraded', 'a node comes', 'a node comes, neither ready nor open'],
+  },
   NodePorts: {
     task: { ports: [{ containerPort: 80 }] },
     there: { ports: [{ containerPort: 80 }] },

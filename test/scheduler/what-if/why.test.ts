@@ -72,6 +72,11 @@ describe('why', () => {
     expect(texts(ask(little, { ...batch, priority: 200_000 }))).toEqual([added]);
   });
 
+  it('suggests a lower task-level request', () => {
+    const task = { resources: { limits: { cpu: '3' } } };
+    expect(texts(ask({ nodes: { n1: small } }, task))).toEqual(['if it requested cpu <= 2: n1']);
+  });
+
   it('suggests lowering both resources if every node lacks both', () => {
     expect(texts(ask({ nodes: { n1: small } }, { requests: { cpu: '3', memory: '8Gi' } }))).toEqual([
       'if it requested cpu <= 2 and memory <= 4Gi: n1',

@@ -3,12 +3,13 @@ import { qualifiedNameError } from '../../../meta/names.ts';
 import { isQuantity, parseQuantity, type ResourceList } from '../../../meta/quantity.ts';
 import { anyValue, type Message, type Messages, type Rule } from '../../field-rules.ts';
 import { resourceNameError } from '../../tasks/task-container.ts';
+import { taskLevelRule } from '../../tasks/task-resource-rules.ts';
+import { isHugePages } from '../../tasks/task-resources.ts';
 import { dnsLabel, dnsSubdomain, exactlyOne, notNegative, unique, wholeAmount } from '../../value-rules.ts';
-import { containersOf, isPodLevelResource, totalAmounts } from '../pod-containers.ts';
+import { containersOf } from '../pod-containers.ts';
 import type { PodFields, PodResources, PodSpec } from '../pod-types.ts';
 
 const nano = (amount: string): bigint => parseQuantity(amount).nano;
-const isHugePages = (name: string): boolean => name.startsWith('hugepages-');
 const isExtended = (name: string): boolean => name.includes('/') && !name.includes('kubernetes.io/');
 /** Gantry's own resources, such as shares of a GPU, need no limit. */
 const needsEqualLimit = (name: string): boolean =>
@@ -65,25 +66,12 @@ export const containerResourceRules: Rule<PodResources> = [
 
 function podLevelRule(spec: PodSpec): Messages {
   if (!spec.resources) return {};
-  const { requests = {}, limits = {}, claims } = spec.resources;
-  const messages: Messages = {
-    resources: spec.os?.name === 'windows' && 'Forbidden: cannot be set for a windows pod',
-    'resources.claims': claims && 'Forbidden: only containers can have claims',
+  if (spec.os?.name === 'windows') return { resources: 'Forbidden: may not be set for a windows pod' };
+  return {
+    'resources.claims':
+      spec.resources.claims && 'Forbidden: claims may not be set for Resources at pod-level',
+    ...taskLevelRule(spec),
   };
-  for (const [part, amounts] of Object.entries({ requests, limits })) {
-    const totals = totalAmounts(spec, part as 'requests' | 'limits');
-    for (const [name, amount] of Object.entries(amounts)) {
-      const total = part === 'requests' || isHugePages(name) ? totals[name] : undefined;
-      messages[`resources.${part}[${name}]`] = isPodLevelResource(name)
-        ? total !== undefined && nano(total) > nano(amount) && `must be at least the containers' ${total}`
-        : 'Unsupported value: a pod can set only cpu, memory and huge pages';
-    }
-  }
-  for (const [index, { resources }] of spec.containers.entries())
-    for (const [name, limit] of Object.entries(resources.limits ?? {}))
-      if (Object.hasOwn(limits, name) && nano(limit) > nano(limits[name]!))
-        messages[`resources.containers[${index}][${name}].limits`] = `exceeds the pod's ${limits[name]}`;
-  return messages;
 }
 
 function claimUseRule(spec: PodSpec): Messages {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { withSizes } from '../../../../api/kinds/autoscaling/apply-recommendation.ts';
 import type { JobResources } from '../../../../api/kinds/autoscaling/job-sizing.ts';
 import { sizingCauses } from '../../../../api/kinds/autoscaling/sizing-rules.ts';
 
@@ -30,4 +31,14 @@ describe("validation of a job's vertical autoscaling bounds", () => {
       'spec.resources.containers[0].max[cpu]: must be greater than 0',
     ]);
   });
+});
+
+it('a job with task-level resources can get recommendations, but is not resized', () => {
+  const shared = { spec: { ...template.spec, resources: { limits: { memory: '1Gi' } } } };
+  expect(sizingCauses({ resources: { mode: 'Recommend' }, template: shared })).toEqual([]);
+  expect(sizingCauses({ resources: { mode: 'Auto' }, template: shared })).toMatchObject([
+    { field: 'spec.resources.mode', message: expect.stringContaining('task-level resources') },
+  ]);
+  const spec = { ...shared.spec, containers: [{ name: 'web', resources: {} }] };
+  expect(withSizes(spec, () => ({ memory: 2 ** 31 }))).toBe(spec);
 });

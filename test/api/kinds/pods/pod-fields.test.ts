@@ -118,7 +118,6 @@ const examples: Record<string, [value: unknown, outcome: Outcome][]> = {
   seLinuxChangePolicy: [['Recursive', 'warned']],
   sysctls: [[[{ name: 'kernel.shm_rmid_forced', value: '1' }], 'warned']],
   mountPropagation: [['HostToContainer', 'warned']],
-  resources: [[{ limits: { cpu: '1' } }, 'warned']],
   claims: [[[{ name: 'gpu' }], 'warned']],
   restartPolicyRules: [[[{ action: 'Restart' }], 'warned']],
   name: [['bundle', 'warned']],
@@ -226,7 +225,8 @@ async function runAsWorkload(spec: object) {
 }
 
 const cases = podOnly
-  .filter(({ path }) => !path.startsWith('ephemeralContainers'))
+  // The claims of a whole pod are invalid, as in Kubernetes.
+  .filter(({ path }) => !path.startsWith('ephemeralContainers') && path !== 'resources.claims')
   .flatMap(({ path, name }) =>
     (examples[name] ?? []).map(([value, outcome]) => ({ path, name, value, outcome })),
   );

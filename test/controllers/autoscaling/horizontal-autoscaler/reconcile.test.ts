@@ -43,21 +43,28 @@ const autoscale = (apiVersion: string, kind: string) =>
   });
 
 describe('an autoscaler', () => {
-  it('scales a Deployment on the CPU usage of its pods, and reports the metric', async () => {
-    plane.startControllers((client) => measuring(client, 150));
-    const spec = { replicas: 2, selector: { matchLabels: template.metadata.labels }, template };
-    await plane.client.create(Deployment, { metadata, spec: spec as never });
-    await vi.waitFor(async () => expect(await plane.taskNames()).toHaveLength(2), patience);
-    await plane.report(await plane.taskNames(), 'Running');
-    await autoscale('apps/v1', 'Deployment');
-    await vi.waitFor(async () => {
-      expect((await plane.client.get(Deployment, metadata)).spec.replicas).toBe(4);
-      expect((await plane.client.get(HorizontalPodAutoscaler, metadata)).status).toMatchObject({
-        desiredReplicas: 4,
-        currentMetrics: [{ resource: { current: { averageValue: '150m', averageUtilization: 150 } } }],
-      });
-    }, patience);
-  });
+  const shared = { resources: container.resources, containers: [{ ...container, resources: {} }] };
+  it.each([
+    ['containers', template],
+    ['pods', { ...template, spec: shared }],
+  ])(
+    'scales a Deployment on CPU usage against the requests of its %s, and reports the metric',
+    async (_, template) => {
+      plane.startControllers((client) => measuring(client, 150));
+      const spec = { replicas: 2, selector: { matchLabels: template.metadata.labels }, template };
+      await plane.client.create(Deployment, { metadata, spec: spec as never });
+      await vi.waitFor(async () => expect(await plane.taskNames()).toHaveLength(2), patience);
+      await plane.report(await plane.taskNames(), 'Running');
+      await autoscale('apps/v1', 'Deployment');
+      await vi.waitFor(async () => {
+        expect((await plane.client.get(Deployment, metadata)).spec.replicas).toBe(4);
+        expect((await plane.client.get(HorizontalPodAutoscaler, metadata)).status).toMatchObject({
+          desiredReplicas: 4,
+          currentMetrics: [{ resource: { current: { averageValue: '150m', averageUtilization: 150 } } }],
+        });
+      }, patience);
+    },
+  );
 
   it('scales a job down to maxReplicas', async () => {
     plane.startControllers((client) => measuring(client, 0));

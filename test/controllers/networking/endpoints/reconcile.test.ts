@@ -1,6 +1,7 @@
 // @module-tag ci
 /** Tests the endpoints controller against the real API server, including crashes between two writes. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { featureAnnotations } from '../../../../api/kinds/nodes/agent-features.ts';
 import {
   Deployment,
   EndpointSlice,
@@ -13,7 +14,7 @@ import {
   Task,
 } from '../../../../api/kinds/resources.ts';
 import { managedByLabel, serviceNameLabel } from '../../../../api/kinds/services/service-labels.ts';
-import { nameLookupAnnotations, needsPublishedNames } from '../../../../api/kinds/services/task-names.ts';
+import { needsPublishedNames } from '../../../../api/kinds/services/task-names.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { type Fault, FaultyClient } from '../../../../client/testing/index.ts';
 import { patience } from '../../../kit/eventually.ts';
@@ -265,7 +266,7 @@ test('a Deployment has slices of task names only while a node runs an agent of a
       { subresource: 'status' },
     );
   const annotate = async (version: string): Promise<Node> => {
-    const annotations = nameLookupAnnotations(version, await client.get(Node, n1));
+    const annotations = featureAnnotations(version, await client.get(Node, n1));
     return plane.clientOfNode('n1').patch(Node, n1, { type: 'merge', body: { metadata: { annotations } } });
   };
   const expectSlices = (count: number): Promise<void> =>

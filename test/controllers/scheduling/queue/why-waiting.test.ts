@@ -72,6 +72,17 @@ test("at a queue's limit, it suggests a job to wait for, a higher limit and smal
   ]);
 });
 
+test('it suggests a smaller task-level request for a job with several containers', () => {
+  const shared = job('b', 'small', { cpu: '0', replicas: 1 });
+  const { spec } = shared.spec.template;
+  spec.containers.push({ name: 'second', resources: {} });
+  spec.resources = { requests: { cpu: '1' } };
+  const jobs = [job('a', 'small', { cpu: '1500m', replicas: 1 }), shared];
+  expect(lines(settled([queue('small', { limit: { cpu: '2' } })], jobs), 'b')).toContain(
+    'if each of its tasks requested cpu <= 500m: 1',
+  );
+});
+
 test('with nothing left to borrow, it suggests a job to wait for and a guarantee', () => {
   const queues = [queue('guest', {}), queue('owner', { guaranteed: { cpu: '2' } })];
   const jobs = [

@@ -9,7 +9,7 @@ const mebibyte = 2 ** 20;
 const namespace = 'shop';
 const metadata = (name: string) => ({ namespace, name, uid: name });
 
-function workload(name: string, at: number): [Job, Task] {
+function workload(name: string, at: number, more = {}): [Job, Task] {
   const resources = { requests: { cpu: '50m' }, limits: { cpu: '1', memory: '100Mi' } };
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
   const spec = {
@@ -18,6 +18,7 @@ function workload(name: string, at: number): [Job, Task] {
     hostNetwork: false,
     containers: [{ name: 'main', resources }],
     volumes,
+    ...more,
   };
   const owner = { apiVersion: Job.apiVersion, kind: 'Job', name, uid: name, controller: true };
   const task = {
@@ -32,9 +33,13 @@ function workload(name: string, at: number): [Job, Task] {
 }
 
 const [[webJob, web], [dbJob, db], report] = [workload('web', 1), workload('db', 2), workload('report', 3)];
+const [pairJob, pair] = workload('pair', 4, {
+  resources: { limits: { cpu: '1', memory: '100Mi' } },
+  containers: ['main', 'helper'].map((name) => ({ name, resources: {} })),
+});
 const storage = { storage: '128Mi' };
 const objects = [
-  ...[webJob, web, dbJob, db, ...report],
+  ...[webJob, web, dbJob, db, ...report, pairJob, pair],
   {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
@@ -54,13 +59,14 @@ interface Case extends Partial<Omit<LimitReport, 'node'>> {
   container?: Partial<ContainerUse>;
   process?: Partial<ProcessUse>;
   node?: Partial<LimitReport['node']>;
+  server?: Task;
   /** What the client and the measured server log. */
   webLog?: string;
   dbLog?: string;
 }
 
-/** Returns the faults of the server `db`, each as its verdict, origin, message and fix. */
-function judge({ container, process, node, webLog, dbLog, ...rest }: Case): string[] {
+/** Returns the faults of the server, by default `db`, each as its verdict, origin, message and fix. */
+function judge({ container, process, node, webLog, dbLog, server = db, ...rest }: Case): string[] {
   const idle = {
     runShare: 0,
     waitShare: 0,
@@ -89,8 +95,15 @@ function judge({ container, process, node, webLog, dbLog, ...rest }: Case): stri
   const kinds = [Job, Task, Service, PersistentVolumeClaim, StorageClass];
   const graph = new ObjectGraph(objects, { nowMs: 0, kinds, logs, defaultNamespace: namespace });
   const cause = webLog ? { reason: 'RequestsFailing', message: 'requests fail', isSymptom: true } : undefined;
-  const subject = { object: webJob, chain: [webJob], cause, tasks: [web], dependencies: [], servers: [db] };
-  return faultsIn([{ task: db, report: measured }], subject, graph).map(
+  const subject = {
+    object: webJob,
+    chain: [webJob],
+    cause,
+    tasks: [web],
+    dependencies: [],
+    servers: [server],
+  };
+  return faultsIn([{ task: server, report: measured }], subject, graph).map(
     ({ certainty, isRisk, isSymptom, origin, message, fix }) =>
       `${isRisk ? 'Risk' : certainty}${isSymptom ? ' symptom' : ''} at ${origin.name}: ${message} => ${fix?.command}`,
   );
@@ -291,4 +304,31 @@ describe('a neighbour that takes the CPUs', () => {
       expect.stringMatching(/^Suspected at db: .*other tasks use most of them/),
     ]);
   });
+});
+
+it('a limit that containers share is reported once, with their total and a command that raises it', () => {
+  const containers = [
+    { name: 'main', processes: [], memory: memory(55), cpu: cpu(100, 0.9) },
+    { name: 'helper', processes: [], memory: memory(40), cpu: cpu(900, 0.9) },
+  ];
+  const withOnly = (resource: 'cpu' | 'memory'): string[] =>
+    judge({
+      server: pair,
+      webLog: timeout,
+      containers: containers.map(({ name, processes, ...use }) => ({
+        name,
+        processes,
+        [resource]: use[resource],
+      })),
+    });
+  expect(withOnly('memory')).toEqual([
+    expect.stringMatching(
+      /use 95% of their shared memory limit of 100Mi, and main uses 55Mi.*spec\/resources\/limits\/memory","value":"200Mi"/,
+    ),
+  ]);
+  expect(withOnly('cpu')).toEqual([
+    expect.stringMatching(
+      /container helper .* by its task's CPU limit of 1000m.*spec\/resources\/limits\/cpu","value":"2"/,
+    ),
+  ]);
 });

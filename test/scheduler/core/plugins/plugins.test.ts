@@ -24,6 +24,7 @@ const withoutRelax = new Map([
   ['NodeReady', 'of the node'],
   ['NodeUnschedulable', 'of the node'],
   ['NodeRuntime', 'of the node'],
+  ['NodeFeatures', 'of the node'],
   ['NodeResourcesFit', 'requests'],
   ['NodeDevices', 'requests'],
   ['ReservedRoom', 'requests'],

@@ -53,6 +53,7 @@ beforeAll(async () => {
     kind: patches({ op: 'replace', path: '/kind', value: 'Secret' }),
     replicas: patches({ op: 'replace', path: '/spec/replicas', value: 7 }),
     limit: patches({ op: 'add', path: '/spec/containers/0/resources/limits', value: { cpu: '1' } }),
+    shared: patches({ op: 'add', path: '/spec/resources', value: { limits: { memory: '1Gi' } } }),
     sidecar: patches(
       { op: 'add', path: '/spec/containers/-', value: { name: 'proxy', image: 'busybox' } },
       { op: 'add', path: '/spec/os', value: { name: 'linux' } },
@@ -378,6 +379,13 @@ describe('a webhook is called', () => {
 });
 
 describe('a webhook for pods', () => {
+  it('can give a task pod-level resources', async () => {
+    await setUp('Mutating', 'm', webhook('shared', { rules: [rule(['pods'])] }));
+    const { body } = await server.post(tasks, taskDraft('shared'));
+    expect(body.spec.resources).toMatchObject({ limits: { memory: '1Gi' }, requests: { memory: '1Gi' } });
+    expect(body.status.qosClass).toBe('Burstable');
+  });
+
   it('sees and mutates the tasks that controllers create', async () => {
     await setUp(
       'Mutating',
