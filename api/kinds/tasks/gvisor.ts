@@ -27,11 +27,13 @@ export const gvisorSandbox: Sandbox = {
     ['securityContext.privileged', securityContext.privileged, noHostAccess],
     ['securityContext.seccompProfile', securityContext.seccompProfile?.type === 'Localhost', noSeccomp],
   ],
-  // The sandbox has a limit only if each of its containers has one.
-  warnings({ containers, initContainers = [] }, path) {
-    const all = [...initContainers, ...containers];
+  // The sandbox has a limit only if the task or each of its containers has one.
+  warnings(spec, path) {
+    const all = [...(spec.initContainers ?? []), ...spec.containers];
     return ['cpu', 'memory'].flatMap((resource) => {
       const unlimited = all.filter(({ resources }) => !resources?.limits?.[resource]).map(({ name }) => name);
+      if (spec.resources?.limits?.[resource] && unlimited.length < all.length)
+        return `${path}.containers: the ${resource} limits have no effect: gVisor limits the containers together, to ${path}.resources.limits[${resource}]`;
       if (unlimited.length === 0 || unlimited.length === all.length) return [];
       return `${path}.containers: the ${resource} limits have no effect: gVisor limits the containers together; also set a ${resource} limit on ${unlimited.join(', ')}`;
     });

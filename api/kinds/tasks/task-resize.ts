@@ -14,6 +14,7 @@ import { diskBandwidth, networkBandwidth } from './bandwidth.ts';
 import { sandboxOf } from './sandboxes.ts';
 import type { Container } from './task-container.ts';
 import { qosClass } from './task-qos.ts';
+import { hasTaskResources } from './task-resources.ts';
 import type { Task, TaskSpec, TaskStatus } from './task-schema.ts';
 
 export const resizePending = 'PodResizePending';
@@ -41,6 +42,8 @@ export function withResources<S extends Containers>(spec: S, proposed: Container
 
 /** Validates a resize: which containers and resources may change, and that the QoS class stays the same. */
 export function resizeCauses(next: TaskSpec, old: TaskSpec): Cause[] {
+  if (hasTaskResources(old))
+    return [forbidden('spec', 'Forbidden: pods with pod-level resources cannot be resized')];
   const causes = next.containers.flatMap((container, index) =>
     containerCauses(container, old.containers[index]!, `spec.containers[${index}]`),
   );
