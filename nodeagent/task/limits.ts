@@ -7,6 +7,7 @@ import { type QosClass, qosClass } from '../../api/kinds/tasks/task-qos.ts';
 import { containerTotals } from '../../api/kinds/tasks/task-request.ts';
 import { effectiveLimit } from '../../api/kinds/tasks/task-resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
+import { isVirtualMachine } from '../../api/kinds/tasks/virtual-machine.ts';
 import { milliCpu, resourceAmounts, wholeUnits } from '../../api/meta/quantity.ts';
 
 export { qosClass };
@@ -86,9 +87,10 @@ function oomQosClass(spec: TaskSizes): QosClass {
  * limits that exist.
  */
 export function wholeTaskLimits(
-  { containers, initContainers = [], resources, lent, overhead }: TaskSizes & Pick<TaskSpec, 'overhead'>,
+  spec: TaskSizes & Pick<TaskSpec, 'overhead' | 'runtimeHandler'>,
   nodeMemoryBytes: number,
 ): GroupLimits {
+  const { containers, initContainers = [], resources, lent, overhead } = spec;
   const limitsOf = (parts: readonly Container[]): GroupLimits =>
     taskLimits(parts.map((part) => containerLimits(part, nodeMemoryBytes)));
   const sidecars = initContainers.filter(({ restartPolicy }) => restartPolicy === 'Always');
@@ -104,6 +106,8 @@ export function wholeTaskLimits(
   if (cpu > 0) limits.cpuShares += cpuShares(cpu);
   if (limits.cpuMilli !== undefined) limits.cpuMilli += cpu;
   if (limits.memoryBytes !== undefined) limits.memoryBytes += memory;
+  // The guest limits the containers' processes. The node sees only those of QEMU and virtiofsd.
+  if (isVirtualMachine(spec.runtimeHandler)) limits.pids = defaultPids;
   return lent ? { ...limits, cpuShares: minShares, isIdle: true } : limits;
 }
 

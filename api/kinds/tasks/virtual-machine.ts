@@ -6,7 +6,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { sumBy } from '../../../lib/sum.ts';
 import { formatBytes, type ResourceList, resourceAmounts } from '../../meta/quantity.ts';
 import { noHostAccess, type Restriction, type Sandbox } from './sandbox-restrictions.ts';
-import type { Container } from './task-container.ts';
 import type { TaskSpec } from './task-schema.ts';
 
 /** The handler that uses KVM if the node has it. */
@@ -30,18 +29,20 @@ export interface MachineSize {
   memoryBytes: number;
 }
 
-/** Returns the size that covers each set of containers that run at the same time. */
-export function machineSize({ containers, initContainers = [] }: TaskSpec): MachineSize {
+/** Returns the task's own limits, or else the size that covers each set of containers that run at the same time. */
+export function machineSize(spec: TaskSpec): MachineSize {
+  const { containers, initContainers = [] } = spec;
   const sidecars = initContainers.filter(({ restartPolicy }) => restartPolicy === 'Always');
-  const phases = [
-    containers,
-    ...initContainers.filter((init) => !sidecars.includes(init)).map((init) => [init]),
-  ];
-  const needed = (resource: string, least: number): number => {
-    const amountOf = ({ resources }: Container): number =>
+  const inits = initContainers.filter((init) => !sidecars.includes(init));
+  const needed = (resource: string, defaultAmount: number): number => {
+    const amountOf = ({ resources }: Pick<TaskSpec, 'resources'>, least = defaultAmount): number =>
       resourceAmounts(resources?.limits)[resource] ||
       Math.max(resourceAmounts(resources?.requests)[resource] ?? 0, least);
-    return Math.max(...phases.map((phase) => sumBy(phase, amountOf))) + sumBy(sidecars, amountOf);
+    const largestPhase = Math.max(
+      sumBy(containers, (one) => amountOf(one)),
+      ...inits.map((one) => amountOf(one)),
+    );
+    return amountOf(spec, largestPhase + sumBy(sidecars, (one) => amountOf(one)));
   };
   return {
     cpus: Math.max(1, Math.ceil(needed('cpu', 0) / 1000)),
@@ -55,11 +56,11 @@ export const virtualMachineSandbox: Sandbox = {
   taskRestrictions: ({ volumes = [] }) =>
     volumes.map(({ hostPath }, index): Restriction => [`volumes[${index}].hostPath`, hostPath, noHostAccess]),
   containerRestrictions: () => [],
-  warnings({ containers, initContainers = [] }, path) {
+  warnings({ containers, initContainers = [], resources: own }, path) {
     const unlimited = [...initContainers, ...containers].filter(
       ({ resources }) => !resources?.limits?.['memory'],
     );
-    if (unlimited.length === 0) return [];
+    if (unlimited.length === 0 || own?.limits?.['memory']) return [];
     return [
       `${path}.containers: a virtual machine has a fixed size, so each container without a memory limit gets ${formatBytes(defaultMemoryBytes)}, or its request if that is larger; set a memory limit on ${unlimited.map(({ name }) => name).join(', ')}`,
     ];

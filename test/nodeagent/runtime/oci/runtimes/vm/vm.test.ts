@@ -20,6 +20,10 @@ it.each(Object.entries({ clientScript, guestScript }))('%s is strict Perl', asyn
 it.each<[object, object]>([
   [{ containers: [sized({})] }, { cpus: 1, memoryBytes: gibibyte }],
   [
+    { resources: { limits: { cpu: '2', memory: '1Gi' } }, containers: [sized({}), sized({})] },
+    { cpus: 2, memoryBytes: gibibyte },
+  ],
+  [
     { containers: [sized({ requests: { cpu: '1100m', memory: '2Gi' } })] },
     { cpus: 2, memoryBytes: 2 * gibibyte },
   ],
