@@ -15,7 +15,8 @@
 #   wireguard  wg and wireguard-go, for the encrypted network between nodes
 #   port-filter  nftables, for a server without containers
 #   storage  Ceph, for `gantry storage enable`
-#   vm    QEMU, virtiofsd and a guest kernel, for the runtime handler gantry-vm
+#   vm    QEMU and virtiofsd, for the runtime handler gantry-vm
+#   vm-kernel  a kernel for its guests
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
 #         and systemd), an image registry, curl, rclone, a browser, a Java runtime, an ACME server, gVisor,
 #         an NFS server, a C compiler, Prometheus, Patroni, Slurm
@@ -141,8 +142,8 @@ for set in "$@"; do
       need modprobe kmod
       # Before QEMU 8, its own package has virtiofsd. The program is not on the PATH, so it is not listed.
       [ -n "$list" ] || grep -qsE '^VERSION_CODENAME=(bookworm|jammy)$' /etc/os-release || need lib/virtiofsd virtiofsd
-      wants_kernel=1
       ;;
+    vm-kernel) wants_kernel=1 ;;
     test)
       need kubectl kubernetes-client
       need age age
@@ -196,7 +197,7 @@ for set in "$@"; do
       need deb/libopenmpi-dev libopenmpi-dev
       for program in debootstrap make flex bison bc; do need "$program" "$program"; done
       ;;
-    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, gateway, rootless, cri, etcd, wireguard, storage, vm, build, registry, git, test, release-test)" >&2; exit 2 ;;
+    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, gateway, rootless, cri, etcd, wireguard, storage, vm, vm-kernel, build, registry, git, test, release-test)" >&2; exit 2 ;;
   esac
 done
 

@@ -11,8 +11,8 @@ set -eu
 cd "$(dirname "$0")/.."
 tier=${1:-ci}
 case "$tier" in
-  ci) sh cluster/system-packages.sh node rootless cri etcd build wireguard storage vm test ;;
-  release) sh cluster/system-packages.sh node rootless cri etcd build wireguard storage vm test release-test ;;
+  ci) sh cluster/system-packages.sh node rootless cri etcd build wireguard storage vm vm-kernel test ;;
+  release) sh cluster/system-packages.sh node rootless cri etcd build wireguard storage vm vm-kernel test release-test ;;
   *) echo "install-tools.sh: unknown tier '$tier' (known: ci, release)" >&2; exit 2 ;;
 esac
 

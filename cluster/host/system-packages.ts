@@ -11,7 +11,10 @@ export const packagesScript = join(packageRoot, 'cluster/system-packages.sh');
 /** Returns the package sets that the values of `--agent-flag` call for. */
 export function packagesOfAgentFlags(flags: readonly string[] = []): string[] {
   const handlers = flags.flatMap((flag) => /^runtime-handlers=(.*)/.exec(flag)?.[1]?.split(',') ?? []);
-  return handlers.some((entry) => isVirtualMachine(entry.split('=')[0]?.trim())) ? ['vm'] : [];
+  const entries = handlers.map((entry) => entry.trim());
+  if (entries.some(isVirtualMachine)) return ['vm', 'vm-kernel'];
+  // A handler with a path has the user's own kernel.
+  return entries.some((entry) => isVirtualMachine(entry.split('=')[0])) ? ['vm'] : [];
 }
 
 /**

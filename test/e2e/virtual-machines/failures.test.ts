@@ -119,10 +119,10 @@ describe('a task in a virtual machine', machinePrerequisites, () => {
     await apply('Pod', 'root', { spec: { terminationGracePeriodSeconds: 1, containers, volumes } });
     await expectContainers('root', [{ ready: true }]);
     const script = `mount -o remount,bind,rw /fixed; echo changed > /fixed/key; cat /fixed/key; echo
-      mkdir /export; mount -t virtiofs node /export; touch /export/share/new /export/new; ls /export/share
       ip link add tunnel type wireguard && echo module`;
-    expect(await inside('root', script)).toBe('value\ncontainers\nnetwork\nvolumes\nmodule');
+    expect(await inside('root', script)).toBe('value\nmodule');
     const pid = await qemuOf('root');
+    expect(readFileSync(`/proc/${pid}/mounts`, 'utf8')).toMatch(/ \/export\/root\/share tmpfs ro,/);
     process.kill(pid, 'SIGSTOP');
     await cluster.succeed('delete', 'pod', 'root', '--wait=false');
     await eventually('the machine has ended', () => !existsSync(`/proc/${pid}`), 120_000);

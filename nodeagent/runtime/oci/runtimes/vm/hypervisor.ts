@@ -194,7 +194,7 @@ function script({ virtiofsd }: Installation, qemuId: number): string {
     ...options.flatMap((one) => ['-o', one]),
   ];
   return `exec >>${consoleLog} 2>&1
-(setpriv --securebits=+no_setuid_fixup ${daemon.map(shellWord).join(' ')} -o log_level=warn; kill 1) &
+(setpriv --securebits=+no_setuid_fixup ${daemon.map(shellWord).join(' ')}; kill 1) &
 until [ -S ${socket} ]; do kill -0 $! 2>/dev/null || exit; sleep 0.01; done
 chown ${qemuId} ${socket}
 while sleep 60; do perl /vm/client.pl clock; done &

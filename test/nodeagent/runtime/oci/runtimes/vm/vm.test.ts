@@ -59,6 +59,10 @@ it('the handler needs no path, and only its name installs QEMU', () => {
     { name: 'gantry-vm', path: unpackedKernel },
     { name: 'gantry-vm-emulated', path: '/opt/kernel' },
   ]);
-  expect(packagesOfAgentFlags(['port=1', 'runtime-handlers=youki=/bin/youki,gantry-vm'])).toEqual(['vm']);
+  expect(packagesOfAgentFlags(['port=1', 'runtime-handlers=youki=/bin/youki,gantry-vm'])).toEqual([
+    'vm',
+    'vm-kernel',
+  ]);
+  expect(packagesOfAgentFlags(['runtime-handlers=gantry-vm=/opt/kernel'])).toEqual(['vm']);
   expect(packagesOfAgentFlags(['runtime-handlers=vm=/bin/other', 'labels=gantry-vm=yes'])).toEqual([]);
 });
