@@ -85,6 +85,7 @@ for set in "$@"; do
       need haproxy haproxy haproxy
       prefer rsync rsync
       prefer mkfs.xfs xfsprogs
+      prefer mkfs.ext4 e2fsprogs
       prefer restic restic
       # The task that deploys an Application runs the node's git.
       prefer git git

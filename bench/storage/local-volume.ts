@@ -1,15 +1,20 @@
 /**
- * Compares a local volume that has a hard size limit with a directory on the same disk, with fio and pgbench. The
- * random workloads also run on a loop device without a file system, which shows that device's share of the cost. The
- * sides alternate, so that background load affects them equally. Needs root, fio and PostgreSQL.
+ * Compares a local volume that has a hard size limit with a directory on the same disk, and an encrypted volume with
+ * that plain one, with fio and pgbench. The random workloads also run on a loop device without a file system, which
+ * shows that device's share of the cost. The sides alternate, so that background load affects them equally. Needs root,
+ * fio and PostgreSQL.
  *
  *   npm run bench -- local-volume [--seconds 4] [--rounds 3] [--size 256] [--directory /var/tmp]
  */
+
+import { randomBytes } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
+import { localVolumePath, volumeKeyBytes } from '../../api/kinds/storage/encrypted-volume.ts';
 import { runCommand } from '../../nodeagent/command.ts';
+import { createEncryptedImage } from '../../nodeagent/volumes/encrypted-image.ts';
 import { removeTaskDirectory } from '../../nodeagent/volumes/task-directory.ts';
 import { createImage, dataOfImage } from '../../nodeagent/volumes/volume-image.ts';
 import { percentile, type Table } from '../kit/table.ts';
@@ -71,16 +76,31 @@ export async function run(args: string[]): Promise<Table> {
     const [bare, volume] = [join(root, 'bare'), join(root, 'volume')];
     await mkdir(bare);
     await Promise.all([chmod(root, 0o711), chmod(bare, 0o777)]);
-    await createImage(volume, (settings.mebibytes * 4 + 1024) * 2 ** 20);
+    const [encrypted, bytes] = [
+      localVolumePath(root, 'volume', true),
+      (settings.mebibytes * 4 + 1024) * 2 ** 20,
+    ];
+    await createImage(volume, bytes);
+    await createEncryptedImage(encrypted, bytes, randomBytes(volumeKeyBytes));
     const rows = await withLoopDevice(join(root, 'loop'), settings, async (device) => {
-      const places = { bare, volume: dataOfImage(volume), device };
+      const places = { bare, volume: dataOfImage(volume), encrypted: dataOfImage(encrypted), device };
       const measured: Table['rows'] = [];
       for (const workload of workloads) measured.push(await compare(workload, places, settings));
       return measured;
     });
     return {
-      title: `A local volume with a hard limit, and the bare disk (median of ${values.rounds} rounds)`,
-      columns: ['', 'bare disk', 'volume', 'ratio', 'added µs', 'bare loop device', 'its ratio'],
+      title: `A local volume with a hard limit, an encrypted one, and the bare disk (median of ${values.rounds} rounds)`,
+      columns: [
+        '',
+        'bare disk',
+        'volume',
+        'ratio',
+        'added µs',
+        'bare loop device',
+        'its ratio',
+        'encrypted',
+        'ratio to volume',
+      ],
       rows,
     };
   } finally {
@@ -90,18 +110,20 @@ export async function run(args: string[]): Promise<Table> {
 
 async function compare(
   { name, measure, runsOnDevice, isSerial }: Workload,
-  { bare, volume, device }: Record<'bare' | 'volume' | 'device', string>,
+  { bare, volume, encrypted, device }: Record<'bare' | 'volume' | 'encrypted' | 'device', string>,
   settings: Settings,
 ): Promise<Table['rows'][number]> {
-  const sides = [bare, volume, ...(runsOnDevice ? [device] : [])].map((place) => ({
+  const sides = [bare, volume, encrypted, ...(runsOnDevice ? [device] : [])].map((place) => ({
     place,
     samples: [] as number[],
   }));
   for (let round = 0; round < settings.rounds; round++)
     for (const { place, samples } of round % 2 === 0 ? sides : sides.toReversed())
       samples.push(await measure(place, settings));
-  const [ofDisk = 0, ofVolume = 0, ofDevice] = sides.map(({ samples }) => percentile(samples, 0.5));
-  const ratio = (rate: number): string => `${Math.round((rate / ofDisk) * 100)} %`;
+  const [ofDisk = 0, ofVolume = 0, ofEncrypted = 0, ofDevice] = sides.map(({ samples }) =>
+    percentile(samples, 0.5),
+  );
+  const ratio = (rate: number, base = ofDisk): string => `${Math.round((rate / base) * 100)} %`;
   const added = isSerial ? Math.round(1e6 / ofVolume - 1e6 / ofDisk) : '';
   return [
     name,
@@ -111,6 +133,8 @@ async function compare(
     added,
     ofDevice ?? '',
     ofDevice === undefined ? '' : ratio(ofDevice),
+    ofEncrypted,
+    ratio(ofEncrypted, ofVolume),
   ];
 }
 

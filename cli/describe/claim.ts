@@ -1,5 +1,7 @@
 /** Describes a PersistentVolumeClaim: its usage and size limit, followed by its spec, status and conditions. */
+
 import type { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import { encryptedAnnotation } from '../../api/kinds/storage/encrypted-volume.ts';
 import { sizeLimitAnnotation, usageText } from '../../api/kinds/storage/volume-size.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries, valueEntries } from './generic.ts';
@@ -16,6 +18,7 @@ export function describeClaim(claim: PersistentVolumeClaim, nowMs: number): Entr
     ...metadataEntries(claim, nowMs),
     ...line('Used', usageText(claim)),
     ...line('Size limit', limitTexts.get(claim.metadata.annotations?.[sizeLimitAnnotation] ?? '')),
+    ...line('Encrypted', claim.metadata.annotations?.[encryptedAnnotation] === 'true' ? 'yes' : undefined),
     ...valueEntries({ spec: claim.spec, status }),
     ...conditionEntries(conditions, nowMs),
   ];

@@ -52,6 +52,6 @@ export async function leaveStore(
   await withEtcd({ home, clock }, others.map(clientEndpoint), (etcd) => removeMember(etcd, name, clock));
 }
 
-async function asAdmin<T>(home: MachineHome, act: (client: Client) => Promise<T>): Promise<T> {
+export async function asAdmin<T>(home: MachineHome, act: (client: Client) => Promise<T>): Promise<T> {
   return withClient(await loadClusterConfig([kubeconfigIn(home, 'admin')]), act);
 }

@@ -6,7 +6,9 @@
 
 import { readdir, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Node, Task } from '../../api/kinds/resources.ts';
+import { systemNamespace } from '../../api/kinds/names.ts';
+import { Node, Secret, Task } from '../../api/kinds/resources.ts';
+import { volumeNameOfKey } from '../../api/kinds/storage/encrypted-volume.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
@@ -21,8 +23,10 @@ import { destroyNode } from '../../nodeagent/destroy.ts';
 import { releasesIn } from '../../nodeagent/release-requests.ts';
 import {
   holdsSharedData,
+  isEncrypted,
   persistentDirectoryIn,
   recordDirectoryIn,
+  type StoredVolume,
   storedVolumes,
   volumeLines,
   volumesOfStoppedNode,
@@ -37,10 +41,11 @@ import { stopComponents } from '../supervisor-control.ts';
 import { removeDevice } from '../wireguard/device.ts';
 import { meshFiles } from '../wireguard/own-peer.ts';
 import { removeEtcdFilter } from './etcd-filter.ts';
-import { leaveStore, otherMembers } from './leave-store.ts';
+import { asAdmin, leaveStore, otherMembers } from './leave-store.ts';
 import type { MachineContext } from './machine-context.ts';
 import type { DirectoryFlags } from './machine-home.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, meshOf, readMachine } from './machine-home.ts';
+import { readSavedMembers } from './saved-members.ts';
 import { removeUnit, usesSystemd } from './start-supervisor.ts';
 
 const deadlineMs = 5000;
@@ -52,6 +57,7 @@ const pollMs = 200;
 const containerGraceMs = 5000;
 const readingImages =
   "To read an image, run 'mount -o loop,ro IMAGE /mnt'; the files are then in /mnt/data.\n";
+const keptKeys = 'An encrypted image can be read only with its key, which stays in the cluster.\n';
 const ownKubeconfig = /^(admin|controllers|scheduler|node)\.kubeconfig(\.\w+\.tmp)?$/;
 
 export interface LeaveFlags extends DirectoryFlags {
@@ -87,15 +93,20 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
     return 0;
   }
   const timeoutMs = parseDuration(flags.timeout, '--timeout');
-  const others = await otherMembers(home, machine).catch((error: unknown) => {
+  const reported = await otherMembers(home, machine).catch((error: unknown) => {
     if (!flags.force) throw error;
-    return [];
+    return undefined;
   });
+  const others = reported ?? [];
   if (machine.server && others.length === 0 && !flags.force)
     throw new ApiError(
       'Conflict',
       `this machine is the only server of cluster ${machine.cluster}, so leaving destroys the cluster and deletes its data; pass --force to proceed`,
     );
+  // A server that is only cut off from the others leaves the keys in their stores.
+  const otherStores = reported ?? (await readSavedMembers(home))?.peers ?? [];
+  if (machine.server && otherStores.length === 0 && !flags.deleteVolumes)
+    await refuseToDeleteKeys(home, volumes);
   const isDecided = flags.force || flags.keepVolumes || flags.deleteVolumes;
   if (!isDecided && volumes.some(holdsSharedData))
     throw new ApiError(
@@ -141,9 +152,28 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   });
   if (kept.length > 0)
     output.out(
-      `The data of these volumes was kept:\n${volumeLines(kept)}To use it again, join this machine to the same cluster with --node-name ${machine.name}.\n${kept.some(({ image }) => image) ? readingImages : ''}To delete it, run this command again with --delete-volumes.\n`,
+      `The data of these volumes was kept:\n${volumeLines(kept)}To use it again, join this machine to the same cluster with --node-name ${machine.name}.\n${kept.some((one) => one.image && !isEncrypted(one)) ? readingImages : ''}${kept.some(isEncrypted) ? keptKeys : ''}To delete it, run this command again with --delete-volumes.\n`,
     );
   return 0;
+}
+
+/**
+ * Throws if the store, which the last server deletes, holds the keys of encrypted volumes on any machine. If the API
+ * server does not answer, only this machine's volumes are known.
+ */
+async function refuseToDeleteKeys(home: MachineHome, own: readonly StoredVolume[]): Promise<void> {
+  const elsewhere = await volumesWithKeys(home).catch(() => []);
+  const names = [...new Set([...own.filter(isEncrypted).map(({ name }) => name), ...elsewhere])];
+  if (names.length === 0) return;
+  throw new ApiError(
+    'Conflict',
+    `destroying the cluster deletes the keys of these encrypted volumes, so their data cannot be kept:\n${names.map((name) => `  ${name}\n`).join('')}back up what you need, then delete these volumes and their keys, or pass --delete-volumes`,
+  );
+}
+
+async function volumesWithKeys(home: MachineHome): Promise<string[]> {
+  const { items } = await asAdmin(home, (client) => client.list(Secret, { namespace: systemNamespace }));
+  return items.flatMap(({ metadata }) => volumeNameOfKey(metadata) ?? []);
 }
 
 /**

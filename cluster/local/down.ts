@@ -32,7 +32,7 @@ import { runStep } from './cluster-steps.ts';
 import { withClusterLock } from './machine-lock.ts';
 import { removeBridge, removeNamespace } from './network.ts';
 import { gatewayNamespace } from './outbound/gateway.ts';
-import { clusterVolumes } from './retained-volumes.ts';
+import { clusterVolumes, refuseEncrypted } from './retained-volumes.ts';
 import { ensureNamespaces, removeNamespaces } from './rootless/namespaces.ts';
 
 export interface DownOptions {
@@ -72,7 +72,9 @@ async function removeCluster(
     return 0;
   }
   refuseOtherUser(home, record);
-  if (!keepData && !deleteVolumes && (await clusterVolumes(home)).some(holdsSharedData))
+  const toKeep = keepData || deleteVolumes ? [] : await clusterVolumes(home);
+  refuseEncrypted(toKeep);
+  if (toKeep.some(holdsSharedData))
     throw new ApiError(
       'Conflict',
       "shared volumes cannot be read without their cluster; pass --keep-data to keep the cluster, or copy out what you need with 'gantry cp' and pass --delete-volumes",

@@ -21,6 +21,7 @@ import { hasCode, messageOf, undefinedIfCode } from '../../lib/errors.ts';
 import { countByKey } from '../../lib/group-by.ts';
 import { runCommand, tryCommand } from '../../nodeagent/command.ts';
 import {
+  isEncrypted,
   type StoredVolume,
   storedVolumes,
   volumeLines,
@@ -57,6 +58,7 @@ export async function clusterVolumes(home: ClusterHome, volumesOf = storedVolume
 export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Promise<string> {
   const volumes = (await clusterVolumes(home, volumesOfStoppedNode)).filter((volume) => !holdsImages(volume));
   if (volumes.length === 0) return '';
+  refuseEncrypted(volumes);
   refuseEqualNames(volumes);
   const { mtime } = await stat(home.recordFile);
   const directory = join(`${home.directory}.volumes`, compactTimestamp(mtime.getTime()));
@@ -84,6 +86,16 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   // The files of a rootless cluster can belong to the user's subordinate IDs.
   const remove = `${record.rootless ? 'unshare --map-auto --map-root-user ' : ''}rm -r`;
   return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  ${remove} ${directory}\n`;
+}
+
+/** Throws if a volume that would be kept is encrypted, because its key is among the cluster's objects. */
+export function refuseEncrypted(volumes: readonly NodeVolume[]): void {
+  const encrypted = volumes.filter((volume) => isEncrypted(volume) && !holdsImages(volume));
+  if (encrypted.length === 0) return;
+  throw new ApiError(
+    'Conflict',
+    `these volumes are encrypted, and their keys would be deleted with the cluster:\n${volumeLines(encrypted)}pass --keep-data to keep the cluster, or back up what you need and pass --delete-volumes`,
+  );
 }
 
 /**

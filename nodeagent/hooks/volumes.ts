@@ -2,14 +2,16 @@
  * Prepares the container's volume mounts. Must run after the environment hook, because `subPathExpr` may
  * reference variables.
  */
+
 import { rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VolumeMount } from '../../api/kinds/tasks/task-volume-mounts.ts';
 import { isRelativePath } from '../../api/meta/names.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import { messageOf } from '../../lib/errors.ts';
+import type { TaskRecord } from '../task/task-record.ts';
 import { apiAccessMounts, hasApiAccess } from '../volumes/api-access.ts';
-import { terminatingClaimUser } from '../volumes/claim-users.ts';
+import { terminatingClaimUser, usersOfPath } from '../volumes/claim-users.ts';
 import { isPlainProcess, type Postponement, type Start, type StartHook } from './hook.ts';
 import { waitForVolumes } from './prepare-volumes.ts';
 import { TextBudget, unknownVariable, variablesOf, withVariables } from './variable-references.ts';
@@ -36,6 +38,7 @@ export const volumesHook: StartHook = async (start) => {
   try {
     const waiting = awaitMounters(start, volumeMounts);
     if (waiting) return waiting;
+    await finishGrowth(start);
     const mounts = volumeMounts.map((mount) => withSubPath(mount, variables));
     const warn = (message: string): void => start.onEvent('Warning', 'MountNotPropagated', message);
     spec.mounts = [...(spec.mounts ?? []), ...(await volumes.mount(cid, mounts, warn))];
@@ -44,6 +47,16 @@ export const volumesHook: StartHook = async (start) => {
     return { reason: 'FailedMount', message: messageOf(error) };
   }
 };
+
+/** Some nodes grow an encrypted volume only while it is unmounted, so they use the moment before a container starts. */
+async function finishGrowth({ node, record, tasks, onEvent }: Start): Promise<void> {
+  const isRunning = ({ containers }: TaskRecord): boolean =>
+    containers.some(({ life }) => life.state === 'running');
+  for (const path of Object.values(record.task.spec.claimPaths ?? {}))
+    await node.claims
+      ?.finishGrowth(path, () => !usersOfPath(path, tasks()).some(isRunning))
+      .catch((error: unknown) => onEvent('Warning', 'FileSystemResizeFailed', messageOf(error)));
+}
 
 /** Starts to mount the volumes that need a mounter, and returns why the container waits. Throws if a mount fails. */
 function awaitMounters(start: Start, mounts: readonly VolumeMount[]): Postponement | undefined {

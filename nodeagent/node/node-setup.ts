@@ -39,6 +39,7 @@ import type { Eviction, TaskRecord } from '../task/task-record.ts';
 import { ApiAccess } from '../volumes/api-access.ts';
 import { ClaimDirectories } from '../volumes/claim-directories.ts';
 import { NodeCsi } from '../volumes/csi/node-csi.ts';
+import { encryptionProblem } from '../volumes/encrypted-image.ts';
 import { FetchCaches } from '../volumes/fetch-caches.ts';
 import { createKubeletDirectories } from '../volumes/host-root.ts';
 import { createMounters } from '../volumes/plugins/volume-plugins.ts';
@@ -258,6 +259,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
             client,
             clock,
             mountsImages: !isRootless,
+            encrypts: !isRootless && (await canEncryptVolumes(logger)),
           }),
           mounts: await VolumeMounts.open({
             rootDirectory,
@@ -307,4 +309,10 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
  */
 function taskCidrOf({ taskCidr, criEndpoint }: AgentFlags, driver: DriverName): string | undefined {
   return driver !== 'unconfined' && criEndpoint === undefined ? taskCidr : undefined;
+}
+
+async function canEncryptVolumes(logger: Logger): Promise<boolean> {
+  const problem = await encryptionProblem();
+  if (problem !== undefined) logger.info({ problem }, 'this node cannot encrypt volumes');
+  return problem === undefined;
 }

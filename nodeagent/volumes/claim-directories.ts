@@ -1,7 +1,7 @@
 /**
  * Manages the directories of local PersistentVolumes, `<root>/persistent/<volume>`. A directory is created
  * when a task first mounts its volume. Where the node allows it, the directory is in a file system of its own,
- * which limits its size (volume-image.ts).
+ * which limits its size (volume-image.ts). An encrypted volume always has one (encrypted-image.ts).
  *
  * Invariant: a directory is never created twice. A directory can disappear, for example if a disk is
  * unmounted or the machine is replaced. The tasks that use it then wait instead of starting with empty data.
@@ -9,8 +9,15 @@
  */
 
 import { chmod, lstat, mkdir, rename, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
+import {
+  cannotEncryptMessage,
+  encryptedDirectory,
+  isEncryptedPath,
+  isEncryptedVolume,
+  localVolumePath,
+} from '../../api/kinds/storage/encrypted-volume.ts';
 import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
 import {
   dataMissingAnnotation,
@@ -34,6 +41,14 @@ import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { succeeds } from '../../lib/succeeds.ts';
 import { TokenBuckets } from '../../lib/token-buckets.ts';
 import { withApiTimeout } from './api-timeout.ts';
+import {
+  createEncryptedImage,
+  growEncryptedImage,
+  growUnmounted,
+  hasStoppedWriting,
+  isGrowing,
+  unlockImage,
+} from './encrypted-image.ts';
 import { checkImageSurplus } from './image-surplus.ts';
 import type { MountProblem } from './mount-probes.ts';
 import {
@@ -42,7 +57,7 @@ import {
   isEmpty,
   persistentDirectoryIn,
   recordVolume,
-  volumeNamesIn,
+  volumePathsIn,
 } from './stored-volumes.ts';
 import { removeTaskDirectory } from './task-directory.ts';
 import {
@@ -54,14 +69,17 @@ import {
   mountImage,
   removeImage,
 } from './volume-image.ts';
+import { KeyUnavailable, VolumeKeys } from './volume-keys.ts';
 
 export interface ClaimDirectoriesOptions {
   rootDirectory: string;
   node: string;
-  client: Pick<Client, 'list' | 'patch'>;
+  client: Pick<Client, 'get' | 'list' | 'create' | 'patch' | 'delete'>;
   clock: Clock;
   /** Whether the agent may mount file systems, which new volumes need for a hard size limit. */
   mountsImages?: boolean;
+  /** Whether the node has what encrypted volumes need. */
+  encrypts?: boolean;
 }
 
 /** Missing data does not count as a broken mount, because the container's open files may be its last copy. */
@@ -73,7 +91,9 @@ const replaceMountErrorAfterMs = 60_000;
 export class ClaimDirectories {
   /** The parent directory of all local PersistentVolumes on this node. */
   readonly directory: string;
+  readonly encrypts: boolean;
   readonly #options: ClaimDirectoriesOptions;
+  readonly #keys: VolumeKeys;
   /** Runs one operation at a time on each volume's path. */
   readonly #operations = new KeyedQueue();
   /** Images are created and grown one at a time, so that each sees the disk space that the others have left. */
@@ -87,7 +107,9 @@ export class ClaimDirectories {
 
   constructor(options: ClaimDirectoriesOptions) {
     this.directory = persistentDirectoryIn(options.rootDirectory);
+    this.encrypts = options.encrypts ?? false;
     this.#options = options;
+    this.#keys = new VolumeKeys(options);
     this.#mountErrorReports = new TokenBuckets({
       clock: options.clock,
       burst: 1,
@@ -107,14 +129,14 @@ export class ClaimDirectories {
   async open(path: string): Promise<string | undefined> {
     if (!this.isOwn(path)) return undefined;
     this.#unchanged.delete(path);
-    const existing = await this.#operations.run(path, () => findData(path));
+    const existing = await this.#operations.run(path, () => this.#findData(path));
     if (existing !== undefined) return existing;
     const { node, clock } = this.#options;
     const volumes = await this.#volumes();
     const volume = volumes.find((each) => pathOfVolume(each) === path);
     const directory = await this.#operations.run(path, async () => {
       // Another task may have created the directory in the meantime.
-      const found = await findData(path);
+      const found = await this.#findData(path);
       if (found === undefined && volume && hasData(volume)) throw new Error(lossOf(volume, node));
       return found ?? this.#create(path, volume, volumes);
     });
@@ -131,7 +153,8 @@ export class ClaimDirectories {
   ): Promise<string> {
     // If the volume's image was lost and the user has let the volume start empty, the old link is still there.
     if ((await lstat(path).catch(() => undefined))?.isSymbolicLink()) await rm(path);
-    await mkdir(this.directory, { recursive: true, mode: 0o711 });
+    await mkdir(dirname(path), { recursive: true, mode: 0o711 });
+    if (isEncryptedPath(path)) return this.#createEncrypted(path, volume);
     if (volume && isProvisioned(volume) && volume.metadata.annotations?.[sizeLimitAnnotation] !== 'soft') {
       try {
         if (!this.#options.mountsImages) throw new Error('the agent is not permitted to mount file systems');
@@ -149,6 +172,32 @@ export class ClaimDirectories {
     return path;
   }
 
+  /** Unlike a plain volume, an encrypted one never falls back to a directory. */
+  async #createEncrypted(path: string, volume: PersistentVolume | undefined): Promise<string> {
+    const [{ node }, name] = [this.#options, basename(path)];
+    if (!volume) throw new Error(`PersistentVolume ${name} is not on node ${node}`);
+    try {
+      if (!this.encrypts) throw new Error(cannotEncryptMessage(node));
+      const key = await this.#keys.create(name);
+      await this.#allocations.run(() => createEncryptedImage(path, bytesOf(volume), key));
+    } catch (error) {
+      throw new Error(`cannot create the encrypted volume ${name}: ${messageOf(error)}`);
+    }
+    return dataOfImage(path);
+  }
+
+  /** Returns the directory with a volume's data, or undefined if there is none. Mounts the volume's image. */
+  async #findData(path: string): Promise<string | undefined> {
+    const isEncrypted = isEncryptedPath(path);
+    if (isEncrypted && (await lstat(path).catch(() => undefined))?.isDirectory())
+      throw new Error(
+        `${path} is a plain directory, but the volume must be encrypted; move the directory away`,
+      );
+    if (!(await hasImage(path))) return !isEncrypted && (await isThere(path)) ? path : undefined;
+    await (isEncrypted ? unlockImage(path, () => this.#keys.read(basename(path))) : mountImage(path));
+    return dataOfImage(path);
+  }
+
   /** Returns why the volume was created without a hard size limit. Only the first call returns the reason. */
   takeFallbackReason(name: string): string | undefined {
     const reason = this.#fallbackReasons.get(name);
@@ -163,25 +212,41 @@ export class ClaimDirectories {
     return (await hasImage(path)) ? 'hard' : 'soft';
   }
 
-  /** Grows the file system of a volume with a hard limit to the volume's capacity. */
-  grow(volume: PersistentVolume): Promise<void> {
+  /**
+   * Grows the file system of a volume with a hard limit to the volume's capacity. Returns false if that must wait
+   * until the volume `isUnused`, as it does for an encrypted volume on some nodes.
+   */
+  async grow(volume: PersistentVolume, isUnused: () => boolean): Promise<boolean> {
     const { path = '' } = volume.spec.local ?? {};
-    return this.#operations.run(path, () => this.#allocations.run(() => growImage(path, bytesOf(volume))));
+    const inTurn = <T>(work: (path: string, bytes: number) => Promise<T>): Promise<T> =>
+      this.#operations.run(path, () => this.#allocations.run(() => work(path, bytesOf(volume))));
+    if (!isEncryptedPath(path)) await inTurn(growImage);
+    else if (!(await inTurn(growEncryptedImage))) await this.finishGrowth(path, isUnused);
+    return !isGrowing(path);
+  }
+
+  /** Grows a file system that is waiting for that, if it `isUnused`. No task can open the volume meanwhile. */
+  async finishGrowth(path: string, isUnused: () => boolean): Promise<void> {
+    if (!this.isOwn(path) || !isEncryptedPath(path)) return;
+    await this.#operations.run(path, async () => {
+      if (isGrowing(path) && isUnused()) await growUnmounted(path, await this.#keys.read(basename(path)));
+    });
   }
 
   /** Mounts every image on the node, so that retained data without a PersistentVolume is reachable too. */
   async mountImages(): Promise<void> {
-    const paths = (await volumeNamesIn(this.directory)).map((name) => join(this.directory, name));
-    await allDone(paths.map(async (path) => void (await this.#operations.run(path, () => findData(path)))));
+    // The node gets the key of an encrypted image only while it has the PersistentVolume, so `note` mounts those.
+    const paths = (await volumePathsIn(this.directory)).filter((path) => !isEncryptedPath(path));
+    await allDone(
+      paths.map(async (path) => void (await this.#operations.run(path, () => this.#findData(path)))),
+    );
   }
 
   /** Returns the paths of the volumes on the node's disk, also of those without a PersistentVolume. Mounts nothing. */
   async heldPaths(): Promise<string[]> {
     const paths: string[] = [];
-    for (const name of await volumeNamesIn(this.directory)) {
-      const path = join(this.directory, name);
+    for (const path of await volumePathsIn(this.directory))
       if ((await hasImage(path)) || (await isThere(path))) paths.push(path);
-    }
     return paths;
   }
 
@@ -222,8 +287,9 @@ export class ClaimDirectories {
     if (!isOwn && !isProvisioned(volume)) return;
     const { rootDirectory, client } = this.#options;
     const [found] = await Promise.allSettled([
-      isOwn ? this.#operations.run(path, () => findData(path)) : undefined,
+      isOwn ? this.#operations.run(path, () => this.#findData(path)) : undefined,
     ]);
+    if (found.status === 'rejected' && found.reason instanceof KeyUnavailable) throw found.reason;
     const exists = found.status === 'fulfilled' && found.value !== undefined;
     const isMissing = (hasData(volume) || !isOwn) && !exists;
     const mountError = found.status === 'rejected' ? messageOf(found.reason).slice(0, 500) : undefined;
@@ -257,9 +323,9 @@ export class ClaimDirectories {
   /** Returns what is wrong with a volume of this node that a container has mounted. */
   problemAt(path: string): Promise<MountProblem | undefined> {
     return this.#operations.run(path, async () => {
-      if (await hasShutDown(path))
+      if (await (isEncryptedPath(path) ? hasStoppedWriting : hasShutDown)(path))
         return { isBroken: true, message: 'its file system has shut down after an I/O error' };
-      return (await findData(path).catch(() => undefined)) === undefined ? dataMissing : undefined;
+      return (await this.#findData(path).catch(() => undefined)) === undefined ? dataMissing : undefined;
     });
   }
 
@@ -287,29 +353,28 @@ export class ClaimDirectories {
     });
   }
 
-  /** Permanently deletes a volume's data. */
-  async remove(name: string): Promise<void> {
-    const path = join(this.directory, name);
+  /** Permanently deletes a volume's data, and then its key. */
+  async remove(path: string): Promise<void> {
+    const name = basename(path);
     await this.#operations.run(path, async () => {
       await removeImage(path);
       await removeTaskDirectory(path);
       await removeTaskDirectory(`${path}${discardedSuffix}`);
     });
     this.#unchanged.delete(path);
+    if (isEncryptedPath(path)) await this.#keys.remove(name);
     await forgetVolume(this.#options.rootDirectory, name);
   }
 
   /** Returns whether the path is in this node's volume directory. */
   isOwn(path: string): boolean {
-    return dirname(path) === this.directory;
+    return [this.directory, join(this.directory, encryptedDirectory)].includes(dirname(path));
   }
-}
 
-/** Returns the directory with a volume's data, or undefined if there is none. Mounts the volume's image. */
-async function findData(path: string): Promise<string | undefined> {
-  if (!(await hasImage(path))) return (await isThere(path)) ? path : undefined;
-  await mountImage(path);
-  return dataOfImage(path);
+  /** Returns the path at which this node would have provisioned the volume. */
+  ownPathOf(volume: PersistentVolume): string {
+    return localVolumePath(this.directory, volume.metadata.name, isEncryptedVolume(volume));
+  }
 }
 
 async function createDirectory(path: string): Promise<void> {

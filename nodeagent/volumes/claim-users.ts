@@ -4,7 +4,9 @@
  * to the same files. Pure functions.
  */
 
+import { basename } from 'node:path';
 import { isSingleNode } from '../../api/kinds/storage/volume-access.ts';
+import { dataTaskVolumes } from '../../api/kinds/storage/volume-names.ts';
 import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
 import { referenceOf } from '../../api/kinds/tasks/volume-references.ts';
 import { allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
@@ -45,6 +47,16 @@ function exclusiveClaims(record: TaskRecord): [claim: string, volume: string][] 
       isSingleNode(accessMode) && isWritten(claim) ? [[claim, volumeName]] : [],
   );
   return [...writtenClaims(record), ...mounted];
+}
+
+/** Returns the tasks that use the local volume at `path`, through a claim or as data tasks. */
+export function usersOfPath(path: string, records: readonly TaskRecord[]): TaskRecord[] {
+  return records.filter(
+    ({ cleaned, task }) =>
+      !cleaned &&
+      (Object.values(task.spec.claimPaths ?? {}).includes(path) ||
+        dataTaskVolumes(task).includes(basename(path))),
+  );
 }
 
 /** Returns the name and volume path of each claim that the task may write to. */

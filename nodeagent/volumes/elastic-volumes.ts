@@ -5,10 +5,10 @@
  *
  * Invariant: only a cache is emptied, and never while a task uses it.
  */
+
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { isCache, isElastic } from '../../api/kinds/storage/elastic-volume.ts';
 import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
-import { dataTaskVolumes } from '../../api/kinds/storage/volume-names.ts';
 import { annotatedBytes, usedBytesAnnotation } from '../../api/kinds/storage/volume-size.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
@@ -16,6 +16,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { amountOf, type Threshold } from '../eviction/thresholds.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { ClaimDirectories } from './claim-directories.ts';
+import { usersOfPath } from './claim-users.ts';
 import { spaceOf } from './disk-reserve.ts';
 import { tellClaim } from './size-reports.ts';
 import type { MountedVolumes } from './volume-capacity.ts';
@@ -99,10 +100,7 @@ export class ElasticVolumes {
   }
 
   #usersOf(volume: PersistentVolume): TaskRecord[] {
-    const uses = ({ task }: TaskRecord): boolean =>
-      Object.values(task.spec.claimPaths ?? {}).includes(pathOf(volume)) ||
-      dataTaskVolumes(task).includes(volume.metadata.name);
-    return this.#options.records().filter((record) => !record.cleaned && uses(record));
+    return usersOfPath(pathOf(volume), this.#options.records());
   }
 }
 

@@ -8,7 +8,6 @@
  * The volume's finalizer is removed only after the data has been deleted.
  */
 
-import { join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { isProvisioned, localVolumeFinalizer } from '../../api/kinds/storage/volume-names.ts';
 import { usedBytesAnnotation } from '../../api/kinds/storage/volume-size.ts';
@@ -62,9 +61,7 @@ export class LocalVolumes {
       backoff: { baseMs: 500, maxMs: 30_000 },
     });
     const volumeAt = (path: string): PersistentVolume | undefined =>
-      this.#volumes.cache
-        .list()
-        .find(({ metadata }) => join(options.claims.directory, metadata.name) === path);
+      this.#volumes.cache.list().find((volume) => options.claims.ownPathOf(volume) === path);
     this.usage = new ClaimUsage({ records: options.records, volumeAt, clock: systemClock });
     this.#sizes = new SizeReports({ ...options, clock: systemClock });
     this.#elastic = new ElasticVolumes({ ...options, clock: systemClock });
@@ -131,9 +128,10 @@ export class LocalVolumes {
     const { name, resourceVersion } = volume.metadata;
     try {
       // If the volume has another path, a directory with its name holds other data, and must not be deleted.
-      const isHere = volume.spec.local?.path === join(claims.directory, name);
+      const path = claims.ownPathOf(volume);
+      const isHere = volume.spec.local?.path === path;
       if (isHere && isProvisioned(volume) && volume.spec.persistentVolumeReclaimPolicy === 'Delete')
-        await claims.remove(name);
+        await claims.remove(path);
       this.#sizes.forget(name);
       this.#elastic.forget(name);
     } catch (error) {

@@ -2,6 +2,7 @@
  * Expands this node's local volumes to their capacity, and reports their kind of limit, size and usage in
  * annotations of their PersistentVolumes. The claim size controller passes these on to the claims.
  */
+
 import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
 import { isProvisioned } from '../../api/kinds/storage/volume-names.ts';
@@ -20,12 +21,15 @@ import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { imageUsage } from '../stats/claim-usage.ts';
 import { type FileSystemUsage, fileSystemUsage } from '../stats/machine-usage.ts';
+import type { TaskRecord } from '../task/task-record.ts';
 import type { ClaimDirectories } from './claim-directories.ts';
+import { usersOfPath } from './claim-users.ts';
 
 export interface SizeReportsOptions {
   client: Pick<Client, 'patch'>;
   claims: ClaimDirectories;
   events: Pick<EventRecorder, 'record'>;
+  records: () => readonly TaskRecord[];
   clock: Clock;
 }
 
@@ -77,34 +81,40 @@ export class SizeReports {
   }
 
   async #syncImage(volume: PersistentVolume): Promise<Annotations> {
-    const { claims, clock } = this.#options;
-    const { name } = volume.metadata;
+    const { claims, clock, records } = this.#options;
+    const [{ name }, path] = [volume.metadata, volume.spec.local?.path ?? ''];
     let size = annotatedBytes(volume, fileSystemSizeAnnotation);
     const annotations: Annotations = {};
     const isDue = clock.monotonicMs() - (this.#failedMs.get(name) ?? Number.NEGATIVE_INFINITY) >= retryMs;
     if ((size ?? 0) >= bytesOf(volume)) annotations[resizeErrorAnnotation] = undefined;
     else if (isDue) {
       try {
-        await claims.grow(volume);
-        size = bytesOf(volume);
-        annotations[fileSystemSizeAnnotation] = formatBytes(size);
+        const hasGrown = await claims.grow(volume, () => usersOfPath(path, records()).length === 0);
         annotations[resizeErrorAnnotation] = undefined;
-        const message = `the file system now holds ${formatBytes(size)}`;
-        if (volume.metadata.annotations?.[fileSystemSizeAnnotation] !== undefined)
-          tellClaim(this.#options.events, volume, {
-            type: 'Normal',
-            reason: 'FileSystemResizeSuccessful',
-            message,
-          });
+        if (hasGrown) {
+          size = bytesOf(volume);
+          annotations[fileSystemSizeAnnotation] = formatBytes(size);
+          this.#announceGrowth(volume);
+        }
       } catch (error) {
         this.#failedMs.set(name, clock.monotonicMs());
         annotations[resizeErrorAnnotation] = messageOf(error);
       }
     }
-    const fileSystem = await fileSystemUsage(volume.spec.local?.path ?? '');
+    const fileSystem = await fileSystemUsage(path);
     const { usedBytes } = imageUsage(fileSystem, size ?? bytesOf(volume));
     const inodes = inodesToReport(fileSystem, volume.metadata.annotations?.[usedInodesAnnotation]);
     return { ...annotations, ...this.#usage(volume, usedBytes), [usedInodesAnnotation]: inodes };
+  }
+
+  #announceGrowth(volume: PersistentVolume): void {
+    if (volume.metadata.annotations?.[fileSystemSizeAnnotation] === undefined) return;
+    const message = `the file system now holds ${formatBytes(bytesOf(volume))}`;
+    tellClaim(this.#options.events, volume, {
+      type: 'Normal',
+      reason: 'FileSystemResizeSuccessful',
+      message,
+    });
   }
 
   #ofDirectory(volume: PersistentVolume, usedBytes: number | undefined): Annotations {

@@ -5,11 +5,14 @@
  *
  *   <root>/persistent/<volume>/          the data
  *   <root>/persistent/<volume>.image/    the image that holds the data, if it has one (volume-image.ts)
+ *   <root>/persistent/_encrypted/        the same for encrypted volumes (encrypted-image.ts)
  *   <root>/volume-records/<volume>.json  the spec of its PersistentVolume
  */
+
 import { mkdir, opendir, readdir, readFile, readlink, rename, rm, writeFile } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
+import { encryptedDirectory, isEncryptedPath } from '../../api/kinds/storage/encrypted-volume.ts';
 import { storePrefix } from '../../api/kinds/storage/shared-storage.ts';
 import { holdsSnapshot } from '../../api/kinds/storage/volume-names.ts';
 import { hasCode, undefinedIfCode } from '../../lib/errors.ts';
@@ -61,16 +64,17 @@ export function forgetVolume(rootDirectory: string, name: string): Promise<void>
 }
 
 /**
- * Lists the PersistentVolumes that have data on this node's disk, sorted by name. Throws if they cannot be
+ * Lists the PersistentVolumes that have data on this node's disk. Throws if they cannot be
  * listed. The caller must then not delete any of the node's data.
  */
 export async function storedVolumes(rootDirectory: string): Promise<StoredVolume[]> {
-  const directory = persistentDirectoryIn(rootDirectory);
   const volumes: StoredVolume[] = [];
-  for (const name of await volumeNamesIn(directory)) {
-    const path = join(directory, name);
+  for (const path of await volumePathsIn(persistentDirectoryIn(rootDirectory))) {
+    const name = basename(path);
     const image = (await hasImage(path)) ? imageFileOf(path) : undefined;
-    if (await isEmpty(path, { ifMissing: image === undefined })) continue;
+    // An encrypted image always counts, because a stopped node cannot tell whether it is empty.
+    const isOpaque = image !== undefined && isEncryptedPath(path);
+    if (!isOpaque && (await isEmpty(path, { ifMissing: image === undefined }))) continue;
     const spec = await readFile(recordFile(rootDirectory, name), 'utf8')
       .then((text) => JSON.parse(text) as PersistentVolume['spec'])
       .catch(() => undefined);
@@ -87,19 +91,30 @@ export async function volumesOfStoppedNode(rootDirectory: string): Promise<Store
   const volumes: StoredVolume[] = [];
   const hasFiles = async (data: string): Promise<boolean> => !(await isEmpty(data, { ifMissing: false }));
   for (const volume of await storedVolumes(rootDirectory))
-    if (volume.image === undefined || (await withImage(volume.path, hasFiles).catch(() => true)))
+    if (
+      volume.image === undefined ||
+      isEncrypted(volume) ||
+      (await withImage(volume.path, hasFiles).catch(() => true))
+    )
       volumes.push(volume);
   return volumes;
 }
 
-/** Returns the sorted names of the volumes in a node's directory of PersistentVolumes. */
-export async function volumeNamesIn(directory: string): Promise<string[]> {
+/** Returns the paths of the volumes in a node's directory of PersistentVolumes, the encrypted ones last. */
+export async function volumePathsIn(directory: string): Promise<string[]> {
+  const paths: string[] = [];
+  for (const parent of [directory, join(directory, encryptedDirectory)])
+    for (const name of await volumeNamesIn(parent)) paths.push(join(parent, name));
+  return paths;
+}
+
+async function volumeNamesIn(directory: string): Promise<string[]> {
   const entries = (await readdir(directory).catch(undefinedIfCode('ENOENT'))) ?? [];
   const names = entries.map((name) =>
     name.endsWith(imageSuffix) ? name.slice(0, -imageSuffix.length) : name,
   );
   return [...new Set(names)]
-    .filter((name) => name !== 'lost+found' && !name.endsWith(discardedSuffix))
+    .filter((name) => name !== 'lost+found' && name !== encryptedDirectory && !name.endsWith(discardedSuffix))
     .sort();
 }
 
@@ -119,7 +134,7 @@ export async function isEmpty(path: string, { ifMissing }: { ifMissing: boolean 
 /** Reports whether a user has replaced the volume with a link. Such a link may lead to a disk that is not mounted. */
 async function isForeignLink(path: string): Promise<boolean> {
   const target = await readlink(path).catch(undefinedIfCode('ENOENT', 'EINVAL'));
-  return target !== undefined && target !== dataOfImage(basename(path));
+  return target !== undefined && target !== relative(dirname(path), dataOfImage(path));
 }
 
 /** Formats one indented line per volume, with its claim and the path of its data. */
@@ -131,6 +146,8 @@ export function volumeLines(volumes: readonly StoredVolume[]): string {
   };
   return volumes.map((volume) => `  ${subject(volume)}: ${volume.image ?? volume.path}\n`).join('');
 }
+
+export const isEncrypted = ({ path }: StoredVolume): boolean => isEncryptedPath(path);
 
 /** Reports whether the directory is a node's part of shared storage, which only Ceph can read. */
 export const holdsSharedData = ({ name }: StoredVolume): boolean => name.startsWith(storePrefix);

@@ -10,6 +10,9 @@
  * Other directories next to `data/` can hold reflink copies of it. They count towards the volume's size.
  * `mountOfImage` returns the root, and `hasImage` tells an image from a plain directory.
  *
+ * An encrypted volume has an image of another format (encrypted-image.ts), which shares the paths and the steps that
+ * this module exports.
+ *
  * Invariants:
  * - `disk.xfs` gets its name only when it is complete, and is never formatted again.
  * - While the image is not mounted, the link leads nowhere. No program, including an earlier release of the
@@ -18,8 +21,10 @@
  *
  * Every function takes the volume's path. The caller runs one function at a time for each volume.
  */
+
 import { lstat, mkdir, open, rename, rmdir, stat, statfs, symlink, writeFile } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
+import { isEncryptedPath } from '../../api/kinds/storage/encrypted-volume.ts';
 import { hasCode, undefinedIfCode } from '../../lib/errors.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { checkSpareBytes } from './disk-reserve.ts';
@@ -29,10 +34,13 @@ import { isMounted, removeTaskDirectory, unmountBelow } from './task-directory.t
 export const imageSuffix = '.image';
 
 export const imageDirectoryOf = (path: string): string => `${path}${imageSuffix}`;
-export const imageFileOf = (path: string): string => join(imageDirectoryOf(path), 'disk.xfs');
+export const imageFileOf = (path: string): string =>
+  join(imageDirectoryOf(path), isEncryptedPath(path) ? 'disk.ext4' : 'disk.xfs');
 export const mountOfImage = (path: string): string => join(imageDirectoryOf(path), 'mount');
-export const dataOfImage = (path: string): string => join(mountOfImage(path), 'data');
+export const dataOfImage = (path: string): string =>
+  join(mountOfImage(path), isEncryptedPath(path) ? 'private/data' : 'data');
 
+const xfs = { type: 'xfs', options: 'loop' };
 const tmpfsMagic = 0x01021994;
 /** Describes the contents of a new file system to mkfs.xfs: a world-writable directory `data`. */
 const prototype = '/dev/null\n0 0\nd--711 0 0\ndata d--777 0 0\n$\n$\n';
@@ -46,26 +54,34 @@ export async function hasImage(path: string): Promise<boolean> {
 /** Creates and mounts the image of a volume that has none. If that fails, it leaves nothing behind. */
 export async function createImage(path: string, capacityBytes: number): Promise<void> {
   const directory = imageDirectoryOf(path);
-  const [unfinished, contents] = [join(directory, 'unfinished'), join(directory, 'prototype')];
+  const contents = join(directory, 'prototype');
   const { imageBytes, mkfsOptions } = newImageLayout(capacityBytes);
-  await removeTaskDirectory(directory);
   try {
-    await mkdir(mountOfImage(path), { recursive: true, mode: 0o711 });
-    if ((await statfs(directory)).type === tmpfsMagic) throw new Error('the volume directory is in memory');
-    await writeFile(unfinished, '', { mode: 0o600 });
-    await allocate(unfinished, imageBytes);
+    const unfinished = await newImageFile(path, imageBytes);
     await writeFile(contents, prototype);
     // Without -K, mkfs.xfs would discard the blocks that were just allocated.
     await runCommand('mkfs.xfs', ['-q', '-K', '-p', contents, ...mkfsOptions, unfinished]);
     await flush(unfinished);
-    await mountFile(unfinished, mountOfImage(path));
+    await mountFile(unfinished, mountOfImage(path), xfs);
+    await rename(unfinished, imageFileOf(path));
   } catch (error) {
     await removeTaskDirectory(directory);
     throw error;
   }
-  await rename(unfinished, imageFileOf(path));
   await flush(directory);
   await mountImage(path);
+}
+
+/** Replaces what an interrupted attempt has left with an allocated, empty file, and returns that file's path. */
+export async function newImageFile(path: string, imageBytes: number): Promise<string> {
+  const directory = imageDirectoryOf(path);
+  const unfinished = join(directory, 'unfinished');
+  await removeTaskDirectory(directory);
+  await mkdir(mountOfImage(path), { recursive: true, mode: 0o711 });
+  if ((await statfs(directory)).type === tmpfsMagic) throw new Error('the volume directory is in memory');
+  await writeFile(unfinished, '', { mode: 0o600 });
+  await allocate(unfinished, imageBytes);
+  return unfinished;
 }
 
 /** Mounts the image and links the volume's path to its data, unless that is already so. */
@@ -79,14 +95,18 @@ export async function mountImage(path: string): Promise<void> {
     await mkdir(mountOfImage(path), { recursive: true, mode: 0o711 });
     // Allocate the image's blocks again, because a sparse copy or fstrim may have released some.
     await allocate(imageFileOf(path), (await stat(imageFileOf(path))).size).catch(() => {});
-    await mountFile(imageFileOf(path), mountOfImage(path));
+    await mountFile(imageFileOf(path), mountOfImage(path), xfs);
     if (await hasShutDown(path))
       throw new Error(
         'its file system has shut down after an I/O error; the agent mounts it again once its containers have stopped',
       );
   }
+  await linkToData(path);
+}
+
+export async function linkToData(path: string): Promise<void> {
   if (await entryAt(path)) return;
-  await symlink(dataOfImage(basename(path)), path);
+  await symlink(relative(dirname(path), dataOfImage(path)), path);
   await flush(dirname(path));
 }
 
@@ -130,25 +150,25 @@ export function removeImage(path: string): Promise<void> {
 }
 
 /** Allocates the file's blocks now, so that a full disk of the node cannot make the volume's writes fail. */
-async function allocate(file: string, bytes: number): Promise<void> {
+export async function allocate(file: string, bytes: number): Promise<void> {
   const { size, blocks } = await stat(file);
   await checkSpareBytes(file, bytes - blocks * 512);
   await runCommand('fallocate', ['--length', String(Math.max(size, bytes)), file]);
 }
 
-async function mountFile(file: string, mount: string): Promise<void> {
+export async function mountFile(file: string, mount: string, { type, options }: typeof xfs): Promise<void> {
   // If a container still holds the file system, mount reuses its loop device, so there are never two. Replaying
   // the log after a power loss can take long.
-  await runCommand('mount', ['-t', 'xfs', '-o', 'loop', file, mount], { timeoutMs: 0 });
+  await runCommand('mount', ['-t', type, '-o', options, file, mount], { timeoutMs: 0 });
   // Direct I/O keeps the data from being cached twice. The volume also works on a disk that does not support it.
   await tryCommand('losetup', ['--direct-io=on', await deviceOf(mount)]);
 }
 
-async function deviceOf(mount: string): Promise<string> {
+export async function deviceOf(mount: string): Promise<string> {
   return (await runCommand('findmnt', ['--noheadings', '--first-only', '-o', 'SOURCE', '-M', mount])).trim();
 }
 
-async function flush(path: string): Promise<void> {
+export async function flush(path: string): Promise<void> {
   const handle = await open(path, 'r');
   await handle.sync().finally(() => handle.close());
 }

@@ -2,7 +2,9 @@
  * Finds target nodes for volume moves. It runs the scheduler on a copy of the cluster in which the moving claims
  * have no volumes yet and their tasks are pending. All of a task's constraints therefore apply. Has no side effects.
  */
+
 import type { PersistentVolumeClaim, StorageClass, Task } from '../../api/kinds/resources.ts';
+import { encryptedParameter, isEncryptedVolume } from '../../api/kinds/storage/encrypted-volume.ts';
 import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
 import { usersOf } from '../../api/kinds/storage/move-rules.ts';
 import { affinityTo, localProvisioner } from '../../api/kinds/storage/volume-names.ts';
@@ -37,6 +39,11 @@ const localClass = {
   reclaimPolicy: 'Delete',
   volumeBindingMode: 'WaitForFirstConsumer',
 } as StorageClass;
+const encryptedClass: StorageClass = {
+  ...localClass,
+  metadata: { name: 'plan/encrypted' },
+  parameters: { [encryptedParameter]: 'true' },
+};
 /** How many nodes to try when only some of a move's tasks fit on the best one. */
 const maxTries = 5;
 
@@ -128,16 +135,17 @@ function withoutVolumes({ claims, volumes, classes }: StorageObjects, move: Want
     const volume = volumes.find((one) => one.metadata.name === spec.volumeName);
     const storage = String(move.hasVolumes || !volume ? 0 : bytesOf(volume));
     const { accessModes, volumeMode } = spec;
+    const storageClassName = volume && isEncryptedVolume(volume) ? encryptedClass.metadata.name : className;
     return {
       ...claim,
       metadata: { ...metadata, uid: `plan/${metadata.uid}`, annotations: {} },
-      spec: { accessModes, volumeMode, storageClassName: className, resources: { requests: { storage } } },
+      spec: { accessModes, volumeMode, storageClassName, resources: { requests: { storage } } },
     };
   };
   return {
     claims: claims.map((claim) => (move.claims.includes(keyOf(claim)) ? renewed(claim) : claim)),
     volumes,
-    classes: [...classes, localClass],
+    classes: [...classes, localClass, encryptedClass],
   };
 }
 

@@ -266,6 +266,9 @@ export const hazards: Record<keyof typeof dataGuards, Hazard[]> = {
       isSafe: exists,
     },
   ],
+  volumeKey: needed(
+    change(names.Secret, ['data.key', btoa('old'), btoa('new')], inSystem('volume-key-pvc-1-0123abcd')),
+  ),
   backupPassword: needed({
     ...change(names.Secret, ['data.password', btoa('old'), btoa('new')], inSystem('login')),
     data: () => [

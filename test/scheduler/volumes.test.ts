@@ -2,6 +2,7 @@
  * Tests that tasks are placed on the node of their claims' volumes, and a new claim on a node with enough
  * disk.
  */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PersistentVolume, PersistentVolumeClaim, StorageClass, Task } from '../../api/kinds/resources.ts';
 import {
@@ -13,6 +14,7 @@ import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { PreemptionIndex } from '../../scheduler/core/preemption-index.ts';
 import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
 import { WhatIfCluster } from '../../scheduler/what-if/what-if-cluster.ts';
+import { encryptedClass } from '../kit/encrypted-class.ts';
 import { CoreCluster, nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from './core-cluster.ts';
 import { SchedulerCluster } from './scheduler-cluster.ts';
 
@@ -90,6 +92,17 @@ describe('a task with claims', () => {
     const task = schedulingTask(taskOf('db', { ...mounts('data'), priority: 200_000 }));
     const found = new PreemptionIndex(fixture.profile, fixture.state).find(task);
     expect([found?.node, ...(found?.victims ?? []).map(({ key }) => key)]).toEqual(['n1', 'default/big']);
+  });
+
+  it('gets an encrypted volume only on a node that can encrypt', () => {
+    const answerWith = (volumeTypes: string[]) => {
+      fixture = new CoreCluster({ n1: disk('60Gi'), n2: { ...disk('6Gi'), volumeTypes } });
+      fixture.state.claims.setStorageClass(encryptedClass);
+      fixture.state.claims.setClaim(claimOf('data', { storageClassName: 'encrypted' }));
+      return fixture.answer(mounts('data'));
+    };
+    expect(answerWith(['encrypted'])).toBe('n2');
+    expect(answerWith([])).toContain('2 without support for encrypted volumes');
   });
 
   it("is placed on its volume's node", () => {

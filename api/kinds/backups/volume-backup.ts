@@ -45,6 +45,11 @@ const claimShape = describedObject(
     labels: optional(stringMap('The labels of the claim, unless they exceed 8 kB.')),
     uid: optional(text('The UID of the claim, which tells it from other claims that had the same name.')),
     volumeName: optional(text('The PersistentVolume that was read.')),
+    encrypted: optional(
+      flag(
+        'Whether that volume was encrypted. If so, the backup can be restored only into an encrypted volume.',
+      ),
+    ),
     startedEmpty: optional(flag('Whether that volume was created for the claim without a data source.')),
   },
 );

@@ -17,6 +17,7 @@ import {
   Secret,
   Task,
 } from '../resources.ts';
+import { volumeNameOfKey } from '../storage/encrypted-volume.ts';
 import { roleLabel, sharedStorage } from '../storage/shared-storage.ts';
 import { isDataTask } from '../storage/volume-names.ts';
 import { referencedNames } from '../tasks/volume-references.ts';
@@ -109,6 +110,15 @@ export const storageSecret: DataGuard = {
     const copies = list(Task, question)?.filter(isDataTask);
     const task = copies?.find(({ spec }) => referencedNames(spec, 'Secret').includes(name));
     return task && `task ${task.metadata.name} uses it to copy data`;
+  },
+};
+
+/** The data can outlive its PersistentVolume, so the key stays even if no volume names it. */
+export const volumeKey: DataGuard = {
+  refuse({ now, wanted }) {
+    const volume = now?.['data'] && isOf(now, Secret) ? volumeNameOfKey(now.metadata) : undefined;
+    const isLost = !sameJson(now?.['data'], wanted?.['data']);
+    return volume && isLost ? `it holds the key of the encrypted volume ${volume}` : undefined;
   },
 };
 

@@ -12,6 +12,7 @@ import {
   sharedStorageParts,
   storageSecret,
   templateData,
+  volumeKey,
 } from './needed-state.ts';
 import { artifacts, backupRetention, declaredRetention, scaledClaims } from './retention.ts';
 import { deletedData, deletionPolicy, missingVolume, repeatedWork } from './stored-data.ts';
@@ -28,6 +29,7 @@ export const dataGuards = {
   programState,
   templateData,
   storageSecret,
+  volumeKey,
   backupPassword,
   sharedStorageParts,
   earlierImage,

@@ -19,6 +19,7 @@ import { announcingNodeAnnotation } from '../services/load-balancer.ts';
 import { requestsFailingAnnotation } from '../services/request-failure.ts';
 import { scaleFromZeroJobsAnnotation } from '../services/service-labels.ts';
 import { heldByAnnotation } from '../storage/claim-hold.ts';
+import { encryptedAnnotation } from '../storage/encrypted-volume.ts';
 import { replicasAnnotation } from '../storage/shared-storage.ts';
 import { unobservedAnnotation } from '../storage/unobserved-volume.ts';
 import { unconfirmedAnnotation } from '../storage/volume-names.ts';
@@ -49,6 +50,7 @@ export const stateAnnotations: ReadonlySet<string> = new Set([
   ...reported,
   announcingNodeAnnotation,
   challengeAnnotation,
+  encryptedAnnotation,
   grownFromAnnotation,
   heldByAnnotation,
   hostClaimsAnnotation,

@@ -119,7 +119,7 @@ const nodeStatusShape = describedObject('The observed state of the node, reporte
   ),
   volumeTypes: optional(
     list(
-      text('A volume type, such as nfs, or csi/ followed by the name of a CSI driver.'),
+      text('A volume type, such as nfs, encrypted, or csi/ followed by the name of a CSI driver.'),
       'The types of volumes that the node can mount, besides the basic types that every node supports.',
     ),
   ),

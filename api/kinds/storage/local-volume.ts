@@ -7,6 +7,7 @@
 import { resourceAmounts } from '../../meta/quantity.ts';
 import { apiVersionOf, names } from '../names.ts';
 import { elasticAnnotation, elasticContentOf } from './elastic-volume.ts';
+import { encryptsVolumes, localVolumePath } from './encrypted-volume.ts';
 import type { PersistentVolume } from './persistent-volume.ts';
 import type { PersistentVolumeClaim } from './persistent-volume-claim.ts';
 import type { StorageClass } from './storage-class.ts';
@@ -22,17 +23,18 @@ import {
 import { sizeLimitAnnotation, sizeLimitParameter } from './volume-size.ts';
 
 /**
- * Returns the PersistentVolume to create for a PersistentVolumeClaim. The volume's name is derived from the
- * claim's uid, so retries produce the same volume. The caller sets the volume's uid and creationTimestamp.
+ * Returns the PersistentVolume to create for a PersistentVolumeClaim. By default, the volume's name is
+ * derived from the claim's uid, so retries produce the same volume. The caller sets the volume's uid and
+ * creationTimestamp.
  */
 export function localVolume(
   { metadata, spec }: Pick<PersistentVolumeClaim, 'metadata' | 'spec'>,
   { reclaimPolicy, parameters }: Pick<StorageClass, 'reclaimPolicy' | 'parameters'>,
-  { node, directory }: { node: string; directory: string },
+  { node, directory, name = `pvc-${metadata.uid ?? ''}` }: { node: string; directory: string; name?: string },
 ): PersistentVolume {
   const { namespace = '', uid = '' } = metadata;
-  const name = `pvc-${uid}`;
-  const sizeLimit = parameters?.[sizeLimitParameter];
+  const isEncrypted = encryptsVolumes({ parameters });
+  const sizeLimit = isEncrypted ? 'hard' : parameters?.[sizeLimitParameter];
   const content = sizeLimit === 'hard' ? undefined : elasticContentOf(metadata);
   const claim = {
     apiVersion: apiVersionOf(names.PersistentVolumeClaim),
@@ -53,7 +55,7 @@ export function localVolume(
     spec: {
       accessModes: spec.accessModes,
       capacity: { storage: spec.resources.requests['storage'] ?? '0' },
-      local: { path: `${directory}/${name}` },
+      local: { path: localVolumePath(directory, name, isEncrypted) },
       nodeAffinity: affinityTo(node),
       claimRef: { ...claim, namespace, name: metadata.name, uid },
       persistentVolumeReclaimPolicy: reclaimPolicy,

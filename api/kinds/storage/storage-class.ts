@@ -20,8 +20,9 @@ import {
 } from '../shapes.ts';
 import { among, keys, maxItems, maxLength, qualifiedName, unique } from '../value-rules.ts';
 import { directoryClassCauses, directoryProvisioner } from './directory-volume.ts';
+import { encryptedParameter, encryptsVolumes } from './encrypted-volume.ts';
 import { reclaimPolicyShape } from './persistent-volume.ts';
-import { defaultClassAnnotation, localProvisioner } from './volume-names.ts';
+import { defaultClassAnnotation, isBuiltInProvisioner, localProvisioner } from './volume-names.ts';
 import { sizeLimitParameter, sizeLimits } from './volume-size.ts';
 
 const storageClassShape = objectShape(
@@ -34,7 +35,7 @@ const storageClassShape = objectShape(
     ),
     parameters: optional(
       stringMap(
-        `Provisioner-specific parameters. For ${localProvisioner}, ${sizeLimitParameter} is hard (the default: each volume gets its own file system) or soft (a plain directory).`,
+        `Provisioner-specific parameters. For ${localProvisioner}, ${sizeLimitParameter} is hard (the default: each volume gets its own file system) or soft (a plain directory), and ${encryptedParameter}: "true" encrypts each new volume.`,
       ),
     ),
     reclaimPolicy: withDefault(unsetDiffersFromEmpty(reclaimPolicyShape), 'Delete'),
@@ -123,7 +124,7 @@ export const storageClassKind = defineKind<StorageClass>({
       ...classCauses(storageClass),
       ...bindingCauses(storageClass),
       ...directoryClassCauses(storageClass),
-      ...(old ? [] : parameterCauses(storageClass)),
+      ...(old ? [] : [...parameterCauses(storageClass), ...encryptionCauses(storageClass)]),
       ...changedFields(storageClass, old, [
         'provisioner',
         'parameters',
@@ -131,12 +132,14 @@ export const storageClassKind = defineKind<StorageClass>({
         'volumeBindingMode',
       ]),
     ],
-    warnings: (storageClass) =>
-      (['mountOptions', 'allowedTopologies'] as const).flatMap((field) =>
+    warnings: (storageClass) => [
+      ...encryptionWarnings(storageClass),
+      ...(['mountOptions', 'allowedTopologies'] as const).flatMap((field) =>
         storageClass.provisioner === localProvisioner && storageClass[field]?.length
           ? [`${field}: has no effect with provisioner ${localProvisioner}`]
           : [],
       ),
+    ],
   },
 });
 
@@ -159,4 +162,27 @@ function parameterCauses({ provisioner, parameters = {} }: StorageClass): Cause[
   return provisioner !== localProvisioner || sizeLimits.some((known) => known === limit)
     ? []
     : [unsupported(`parameters[${sizeLimitParameter}]`, limit, sizeLimits)];
+}
+
+function encryptionCauses({ provisioner, parameters = {} }: StorageClass): Cause[] {
+  const [field, value = 'false'] = [`parameters[${encryptedParameter}]`, parameters[encryptedParameter]];
+  if (value === 'false') return [];
+  if (value !== 'true') return [unsupported(field, value, ['true', 'false'])];
+  if (provisioner !== localProvisioner) {
+    const message = `only the provisioner ${localProvisioner} encrypts volumes; for ${provisioner}, use the encryption of its own storage`;
+    return [{ field, message }];
+  }
+  const message = `cannot be combined with ${sizeLimitParameter}: soft, because an encrypted volume has a file system of its own`;
+  return parameters[sizeLimitParameter] === 'soft' ? [{ field, message }] : [];
+}
+
+/** Warns of a parameter such as `encrypted`, which CSI drivers know and Gantry's own provisioners do not. */
+function encryptionWarnings({ provisioner, parameters = {} }: StorageClass): string[] {
+  if (!isBuiltInProvisioner(provisioner) || encryptsVolumes({ parameters })) return [];
+  return Object.keys(parameters)
+    .filter((name) => /encrypt/i.test(name) && name !== encryptedParameter)
+    .map(
+      (name) =>
+        `parameters[${name}]: has no effect, so the volumes are not encrypted; ${localProvisioner} has the parameter ${encryptedParameter}`,
+    );
 }

@@ -7,6 +7,8 @@
 
 import type { Clock } from '../../../lib/clock.ts';
 import { isJsonObject } from '../../../lib/json.ts';
+import { systemNamespace } from '../../kinds/names.ts';
+import { volumeKeyType, volumeNameOfKey } from '../../kinds/storage/encrypted-volume.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { flagOf } from '../../meta/query-values.ts';
 import { decodeJson } from '../http/decode-body.ts';
@@ -158,6 +160,7 @@ export class Auditor {
     // Do not record the request or response body of a transaction, because they may contain Secrets. Each operation
     // in the transaction gets its own audit record, at the audit level for that operation's resource.
     if (path.type === 'other' || path.subresource === 'proxy' || isTransaction(path)) return;
+    if (hasVolumeKey(record, [request.body, response.body])) return;
     const shown = (value: unknown): unknown => (omitManagedFields ? withoutManagedFields(value) : value);
     if (request.body.length > 0) record.requestObject = shown(requestObjectOf(request));
     const isJson = response.headers['content-type']?.toString().startsWith('application/json');
@@ -175,6 +178,16 @@ function staysOpen({ verb, path, query }: RequestFacts, { stream, body }: ApiRes
   if (stream) return true;
   if (Buffer.isBuffer(body) || path.type === 'other') return false;
   return verb === 'watch' || (path.subresource === 'log' && flagOf(query, 'follow'));
+}
+
+/** No policy records the key of an encrypted volume, because the log is on a machine's disk. */
+function hasVolumeKey({ resource, namespace, name = '' }: AuditRecord, bodies: readonly unknown[]): boolean {
+  // Check the resource and the namespace, so that a tenant cannot hide a request's body by mentioning the type.
+  if (resource !== 'secrets' || (namespace ?? systemNamespace) !== systemNamespace) return false;
+  return (
+    volumeNameOfKey({ namespace, name }) !== undefined ||
+    bodies.some((body) => Buffer.isBuffer(body) && body.includes(volumeKeyType))
+  );
 }
 
 function isTransaction({ group, resource }: { group: string; resource: string }): boolean {

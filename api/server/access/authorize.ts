@@ -256,6 +256,8 @@ function nodeRules(name: string): readonly Rule[] {
     // node-restriction.ts limits which ConfigMaps, Secrets and Uploads the node may read.
     { verbs: ['get'], group: '', resources: ['configmaps', 'secrets'] },
     { verbs: ['get'], group: 'gantry.dev', resources: ['uploads'] },
+    // node-restriction.ts limits these writes to the keys of the node's own encrypted volumes.
+    { verbs: ['create', 'delete'], group: '', resources: ['secrets'], namespace: systemNamespace },
     // Lets the node read the pod address ranges of other nodes, so that it can route traffic to their tasks.
     { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...nodeRanges },
     // Lets the node's supervisor read the public keys and addresses of the other machines.

@@ -1,7 +1,8 @@
 /**
  * Determines which namespaces, ConfigMaps, Secrets, Uploads and PersistentVolumes a node may read. It may read
  * an object if a task on that node references the object and has not terminated. The type of a PersistentVolume
- * declares which Secrets the node needs to mount it, and whether the node needs its claim.
+ * declares which Secrets the node needs to mount it, and whether the node needs its claim. A node may also read the
+ * keys of the encrypted volumes on its own disk.
  *
  * A task can be pinned to an older revision of a ConfigMap or Secret. The node may read an older revision
  * only if one of its unterminated tasks is pinned to that revision.
@@ -10,9 +11,11 @@
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
+import { keyNameOf, volumeNameOfKey } from '../../kinds/storage/encrypted-volume.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
 import type { Upload } from '../../kinds/storage/upload.ts';
+import { nodeOfVolume } from '../../kinds/storage/volume-names.ts';
 import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
@@ -63,6 +66,8 @@ export function isReferencedFrom(
     if (!spec || !persistentSourceOf(spec)?.type.nodeReadsClaim) return false;
     return spec.claimRef?.uid === claim?.metadata.uid && isMountedOn(cache, node, volume);
   }
+  const encrypted = plural === 'secrets' ? volumeOfKey(cache, { namespace, name }) : undefined;
+  if (encrypted) return asOf === undefined && nodeOfVolume(encrypted) === node;
   const isNamespace = plural === 'namespaces';
   if (isNamespace && name === systemNamespace) return true;
   const taskNamespace = isNamespace ? name : namespace;
@@ -87,6 +92,16 @@ export function isReferencedFrom(
   for (const volume of cache.kind(names.PersistentVolume).list({}))
     if (namesNodeSecret(volume, { namespace, name }) && isMountedOn(cache, node, volume)) return true;
   return false;
+}
+
+/** Returns the PersistentVolume whose key the Secret holds, or would hold. */
+export function volumeOfKey(
+  cache: WatchCache,
+  secret: { namespace?: string | undefined; name: string },
+): PersistentVolume | undefined {
+  const name = volumeNameOfKey(secret);
+  const volume = name && cache.kind(names.PersistentVolume).get(name)?.parse<PersistentVolume>();
+  return volume && keyNameOf(volume) === secret.name ? volume : undefined;
 }
 
 /** Returns the parts of an Upload. Pass this function to `CachedObject.fact`. */

@@ -12,6 +12,7 @@ import type { Event } from '../../kinds/history/event.ts';
 import { nodeLeaseNamespace } from '../../kinds/names.ts';
 import { gpuLabels } from '../../kinds/nodes/gpus.ts';
 import { cpuPolicyLabel, regionLabel, renamedLabels, zoneLabel } from '../../kinds/nodes/node-labels.ts';
+import { volumeKeyField, volumeKeyType } from '../../kinds/storage/encrypted-volume.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import {
   dataMissingAnnotation,
@@ -42,6 +43,8 @@ export interface Change {
    * that the lookup runs only when it is needed.
    */
   isReferenced?: (node: string) => boolean;
+  /** For a write to a Secret, returns the encrypted volume whose key it holds. */
+  volumeOfKey?: () => PersistentVolume | undefined;
 }
 
 /**
@@ -74,7 +77,9 @@ const eventVerbs: readonly Verb[] = ['get', 'create', 'update', 'patch'];
 export function nodeDenialReason(user: User, kind: AnyKind, change: Change): string | undefined {
   const node = nodeNameOf(user);
   if (node === undefined || isAdmin(user)) return undefined;
-  switch (`${kind.group}/${kind.plural}`) {
+  const resource = `${kind.group}/${kind.plural}`;
+  if (resource === '/secrets' && change.verb !== 'get') return volumeKeyDenialReason(node, change);
+  switch (resource) {
     case 'gantry.dev/tasks':
       return taskDenialReason(node, change);
     case 'gantry.dev/jobs':
@@ -133,6 +138,19 @@ function eventDenialReason(node: string, { verb, old }: Change): string | undefi
   return !old || (old as Event).source?.host === node
     ? undefined
     : 'a node may only read and change events whose source.host is its own name';
+}
+
+/** admission/volume-keys.ts decides when a key may be deleted. */
+function volumeKeyDenialReason(node: string, { verb, object, volumeOfKey }: Change): string | undefined {
+  const volume = volumeOfKey?.();
+  const { finalizers = [], ownerReferences = [] } = object?.metadata ?? {};
+  const isPlainKey =
+    object?.['type'] === volumeKeyType &&
+    Object.keys(object['data'] ?? {}).join() === volumeKeyField &&
+    finalizers.length + ownerReferences.length === 0;
+  return volume && nodeOfVolume(volume) === node && (verb === 'delete' || (verb === 'create' && isPlainKey))
+    ? undefined
+    : 'a node may only read secrets that are referenced by tasks bound to it, and create and delete the keys of its encrypted volumes';
 }
 
 function taskDenialReason(node: string, { verb, object, old, subresource }: Change): string | undefined {

@@ -60,6 +60,7 @@ import { awaitOwner, recordSubmitter, submittedKinds } from './submitter.ts';
 import { admitSurplusClass } from './surplus-class.ts';
 import { admitTaskTimeLimit, admitTemplateTimeLimits, admitTimeLimitChange } from './time-limits.ts';
 import { admitTrustedProxies } from './trusted-proxies.ts';
+import { admitVolumeKey, admitVolumeKeyDeletion } from './volume-keys.ts';
 import { recordPhaseTransition } from './volume-phase.ts';
 import { admitWireguardAddress } from './wireguard-addresses.ts';
 import { admitScheduledRun } from './workflow-authors.ts';
@@ -173,6 +174,7 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitRequestChange, kinds: [SigningRequest], verb: 'update' },
   { run: populateServiceAccountSecret, kinds: [Secret], verb: 'update' },
   { run: admitBootstrapToken, kinds: [Secret] },
+  { run: admitVolumeKey, kinds: [Secret] },
   { run: admitCloudPool, kinds: [names.NodePool] },
   { run: admitClaim, kinds: [Claim], verb: 'create' },
   { run: admitClaimHold, kinds: [Claim] },
@@ -207,6 +209,7 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
 
   { run: admitDeletionByNode, verb: 'delete' },
   { run: guardCredentialRecord, kinds: [ConfigMap], verb: 'delete' },
+  { run: admitVolumeKeyDeletion, kinds: [Secret], verb: 'delete' },
   { run: admitQueueDeletion, kinds: [Queue], verb: 'delete' },
   { run: admitNamespaceDeletion, kinds: [Namespace], verb: 'delete' },
 ];

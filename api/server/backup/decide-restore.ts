@@ -17,6 +17,7 @@ import { repeatedWorkOf } from '../../kinds/data-guards/stored-data.ts';
 import { loweredRunLimitNote } from '../../kinds/jobs/run-retention.ts';
 import { kindsWith, names } from '../../kinds/names.ts';
 import type { PersistentVolume, VolumeSnapshotContent } from '../../kinds/resources.ts';
+import { volumeNameOfKey } from '../../kinds/storage/encrypted-volume.ts';
 import { holdsSnapshot } from '../../kinds/storage/volume-names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { didYouMean, suggestionText } from '../../meta/field-path.ts';
@@ -86,11 +87,14 @@ export function decideRestore(
   return plan;
 }
 
-/** Returns the namespace that an object belongs to. For a volume or snapshot content, that of its claim or snapshot. */
+/** Returns the namespace that an object belongs to. A volume, its key and a snapshot content follow their user. */
 function namespaceOf({ kindId: kind, object }: Item, saved: RegistryState): string | undefined {
   if (kind === namespaces) return object.metadata.name;
   if (kind === kindId(names.VolumeSnapshotContent))
     return (object as VolumeSnapshotContent).spec.volumeSnapshotRef.namespace;
+  const encrypted = kind === kindId(names.Secret) ? volumeNameOfKey(object.metadata) : undefined;
+  const ofKey = encrypted && saved.objects.get(storeKey(names.PersistentVolume, encrypted));
+  if (ofKey) return namespaceOf(ofKey, saved);
   if (kind !== kindId(names.PersistentVolume)) return object.metadata.namespace;
   const volume = object as PersistentVolume;
   const content = holdsSnapshot(volume) ? saved.withUid(volume.spec.claimRef?.uid ?? '') : undefined;

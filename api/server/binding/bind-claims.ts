@@ -13,6 +13,7 @@ import { getOrCreate } from '../../../lib/maps.ts';
 import { names } from '../../kinds/names.ts';
 import { holdProblem } from '../../kinds/storage/claim-hold.ts';
 import { dataSourceOf, isUnpopulated, populationProblem } from '../../kinds/storage/data-source.ts';
+import { canEncrypt, cannotEncryptMessage, encryptsVolumes } from '../../kinds/storage/encrypted-volume.ts';
 import { bytesOf, localVolume } from '../../kinds/storage/local-volume.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
@@ -310,6 +311,8 @@ export class ClaimPlan {
       return 'requests a multi-node access mode, which local volumes do not support';
     if (space.volumeDirectory === undefined)
       return `cannot be provisioned on node ${node}, which has no volume directory for persistent volumes (its status.volumeDirectory is not set)`;
+    if (encryptsVolumes(storageClass) && !canEncrypt(space))
+      return `must be encrypted, but ${cannotEncryptMessage(node)}`;
     const volume = localVolume(claim, storageClass, { node, directory: space.volumeDirectory });
     stampObject(volume, { nowMs: clock.now(), random });
     return volume;

@@ -1,8 +1,10 @@
 /** Builds the statuses of a VolumeBackup. Pure functions. */
+
 import { fitsCondition } from '../../../api/kinds/backups/backup-names.ts';
 import { restoredVolumeBytes } from '../../../api/kinds/backups/claim-history.ts';
 import type { PersistentVolume, PersistentVolumeClaim, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { dataSourceOf } from '../../../api/kinds/storage/data-source.ts';
+import { isEncryptedVolume } from '../../../api/kinds/storage/encrypted-volume.ts';
 import { type Explanation, withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { formatMebibytes, wholeUnits } from '../../../api/meta/quantity.ts';
@@ -42,6 +44,7 @@ export function started(
     ...(labels && JSON.stringify(labels).length <= maxLabelsLength ? { labels } : {}),
     uid,
     volumeName,
+    ...(isEncryptedVolume(volume) ? { encrypted: true } : {}),
     // A claim that was restored in place or moved has a volume with another name, which did not start empty.
     startedEmpty: !dataSourceOf(claim) && volumeName === `pvc-${uid}`,
   };

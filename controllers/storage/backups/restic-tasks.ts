@@ -11,7 +11,7 @@ import { systemNamespace } from '../../../api/kinds/names.ts';
 import type { BackupTarget, Namespace, Task, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { dataTaskLabel } from '../../../api/kinds/storage/volume-names.ts';
 import type { Draft } from '../../../client/client.ts';
-import { type DataTask, dataTask } from '../volumes/data-task.ts';
+import { type DataTask, dataTask, scratchVolume } from '../volumes/data-task.ts';
 import {
   backupScript,
   checkScript,
@@ -123,6 +123,7 @@ export function backupTask(
     },
     mounts: {
       ...access.mounts,
+      ...privateScratch(backup),
       [paths.volume]: { persistentVolume: { name: volume, readOnly: true, pointInTime: true } },
     },
   });
@@ -165,8 +166,19 @@ export function listingTask(
 
 export function restoreWork(backup: VolumeBackup, volume: string, place: TaskPlace): Work {
   const access = repositoryAccess([backup], place);
-  const mounts = { ...access.mounts, [paths.volume]: { persistentVolume: { name: volume } } };
+  const mounts = {
+    ...access.mounts,
+    ...privateScratch(backup),
+    [paths.volume]: { persistentVolume: { name: volume } },
+  };
   return { ...access, script: restoreScript, mounts };
+}
+
+/** The scripts' temporary files can hold file names. restic's cache is encrypted and large, so it stays on the disk. */
+function privateScratch({ status }: VolumeBackup): Work['mounts'] {
+  return status.claim?.encrypted
+    ? { [paths.scratch]: scratchVolume(true), [`${paths.scratch}/cache`]: scratchVolume(false) }
+    : {};
 }
 
 type Access = Required<Omit<Work, 'script'>>;

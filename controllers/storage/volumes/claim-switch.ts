@@ -34,7 +34,7 @@ export interface ReplacementPlace {
   /** The node's `status.volumeDirectory`. */
   directory: string;
   /** The claim's StorageClass, whose parameters apply to the new volume. */
-  storageClass?: StorageClass | undefined;
+  storageClass?: Pick<StorageClass, 'parameters'> | undefined;
 }
 
 /** Returns a new local volume of the claim's size. Creating it fails with Conflict if the node has no room. */
@@ -42,13 +42,11 @@ export function replacementVolume(
   claim: PersistentVolumeClaim,
   { name, node, directory, storageClass }: ReplacementPlace,
 ): PersistentVolume {
-  const volume = localVolume(claim, { ...storageClass, reclaimPolicy: 'Delete' }, { node, directory });
+  const volume = localVolume(claim, { ...storageClass, reclaimPolicy: 'Delete' }, { node, directory, name });
   return {
     ...volume,
-    metadata: { ...volume.metadata, name },
     spec: {
       ...volume.spec,
-      local: { ...volume.spec.local, path: `${directory}/${name}` },
       // Reserve the volume for a claim that does not exist, and that no tenant can create.
       claimRef: { namespace: systemNamespace, name },
     },

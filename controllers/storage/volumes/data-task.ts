@@ -69,6 +69,11 @@ export function dataTask(task: DataTask): Draft<Task> {
   };
 }
 
+/** Returns a data task's temporary directory. It is in memory if the task works on encrypted data. */
+export function scratchVolume(isEncrypted: boolean): Omit<VolumeDraft, 'name'> {
+  return { emptyDir: isEncrypted ? { medium: 'Memory' } : {} };
+}
+
 /**
  * Reports whether a data task's container has yet to start. The phase alone does not tell, because it stays Running
  * when a node that has lost its record of the task starts it again.

@@ -11,6 +11,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
 import { dataSourceOf, isUnpopulated } from '../../../api/kinds/storage/data-source.ts';
 import { awaitsDirectory } from '../../../api/kinds/storage/directory-volume.ts';
+import { isEncryptedVolume } from '../../../api/kinds/storage/encrypted-volume.ts';
 import { reachOf, unmetCondition } from '../../../api/kinds/storage/volume-access.ts';
 import { matchingVolumes } from '../../../api/kinds/storage/volume-matching.ts';
 import {
@@ -132,7 +133,7 @@ function lossOf(volume: PersistentVolume, isNodeGone: boolean): string | undefin
   const mountError = mountErrorOf(volume);
   return mountError === undefined
     ? `${place}, and that directory is missing or outside the node's volume directory; mount its disk again, or restore the claim with 'gantry volume restore'`
-    : `${place}, and the node cannot mount it: ${mountError}; repair the volume's image, or restore the claim with 'gantry volume restore'`;
+    : `${place}, and the node cannot mount it: ${mountError}; ${isEncryptedVolume(volume) ? 'fix that' : "repair the volume's image"}, or restore the claim with 'gantry volume restore'`;
 }
 
 function phaseEvents(

@@ -6,7 +6,13 @@
  * that the provisioner waits for. For Gantry's own provisioner, it creates the volume. Gantry's scheduler
  * needs neither step for local volumes (api/server/binding/bind-claims.ts).
  */
+
 import type { Node, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
+import {
+  canEncrypt,
+  cannotEncryptMessage,
+  encryptsVolumes,
+} from '../../../api/kinds/storage/encrypted-volume.ts';
 import { localVolume } from '../../../api/kinds/storage/local-volume.ts';
 import { sharedClassName } from '../../../api/kinds/storage/shared-storage.ts';
 import {
@@ -56,13 +62,15 @@ export function deselect(message: string): ProvisioningAction[] {
 function provisionLocally(
   claim: PersistentVolumeClaim,
   storageClass: StorageClass,
-  { metadata: { name: node }, status: { volumeDirectory: directory } }: Node,
+  { metadata: { name: node }, status }: Node,
 ): ProvisioningAction[] {
+  const directory = status.volumeDirectory;
   const unsupported = unsupportedClaimReason(claim);
   if (unsupported !== undefined) return deselect(`the claim ${unsupported}`);
   if (claim.spec.accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
     return deselect('the claim requests ReadWriteMany or ReadOnlyMany, which local volumes do not support');
   if (directory === undefined) return deselect(`node ${node} has no directory for persistent volumes`);
+  if (encryptsVolumes(storageClass) && !canEncrypt(status)) return deselect(cannotEncryptMessage(node));
   return [{ do: 'provision', volume: localVolume(claim, storageClass, { node, directory }) }];
 }
 

@@ -1,4 +1,5 @@
 /** The plugin of each volume type. The type checker requires one for every type that api/kinds declares. */
+import { encryptedVolumeType } from '../../../api/kinds/storage/encrypted-volume.ts';
 import type { Volume } from '../../../api/kinds/tasks/task-volumes.ts';
 import {
   inlineSourcesOf,
@@ -63,5 +64,6 @@ export function nodeVolumeTypes(node: NodeFacts): string[] {
     ([name, { inline, mounter }]) =>
       inlineTypes.get(name)?.needsNodeSupport && !mounter && (inline?.isAvailable?.(node) ?? true),
   );
-  return [...withoutMounter.map(([name]) => name), ...node.mounts.types];
+  const encrypted = node.claims?.encrypts ? [encryptedVolumeType] : [];
+  return [...withoutMounter.map(([name]) => name), ...node.mounts.types, ...encrypted];
 }

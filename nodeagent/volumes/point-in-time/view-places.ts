@@ -3,6 +3,7 @@
  *
  *   <root>/views/<task uid>/<view>/data                                  a full copy
  *   <root>/persistent/<volume>.image/mount/views/<task uid>/<view>/data  a reflink copy inside a volume's image
+ *   <root>/views/<task uid>/_encrypted/<view>/<view>/data                a full copy in an encrypted image of its own
  */
 import { readdir, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';

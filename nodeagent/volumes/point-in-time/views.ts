@@ -5,8 +5,10 @@
  *
  * Invariant: a view exists only as long as its task. Views that a crash left behind are found on the disk.
  */
+
 import { dirname } from 'node:path';
 import { PersistentVolume } from '../../../api/kinds/resources.ts';
+import { isEncryptedVolume } from '../../../api/kinds/storage/encrypted-volume.ts';
 import { nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import type { Client } from '../../../client/client.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -15,7 +17,7 @@ import { Loop } from '../../../lib/loop.ts';
 import type { Eviction, TaskRecord } from '../../task/task-record.ts';
 import { withApiTimeout } from '../api-timeout.ts';
 import { spaceOf, spareBytes } from '../disk-reserve.ts';
-import { removeFiles } from '../task-directory.ts';
+import { removeTaskDirectory } from '../task-directory.ts';
 import { PauseTooLong } from './freezer.ts';
 import { makeView } from './make-view.ts';
 import { storedViews } from './view-places.ts';
@@ -103,7 +105,7 @@ export class Views {
     if (!task.spec.volumes?.some(({ persistentVolume }) => persistentVolume?.pointInTime)) return;
     await this.#abandon(uid);
     for (const stored of await storedViews(this.#options.rootDirectory))
-      if (stored.uid === uid) await removeFiles(stored.directory);
+      if (stored.uid === uid) await removeTaskDirectory(stored.directory);
   }
 
   async #abandon(uid: string): Promise<void> {
@@ -149,9 +151,8 @@ export class Views {
       });
     try {
       // Put the boot ID in the name. Views are not synced to disk, so a view from before a reboot may be incomplete.
-      return {
-        directory: await makeView({ rootDirectory, source, uid, name: `${name}.${bootId}`, paused, signal }),
-      };
+      const order = { rootDirectory, source, uid, name: `${name}.${bootId}`, paused, signal };
+      return { directory: await makeView({ ...order, isEncrypted: isEncryptedVolume(volume) }) };
     } catch (error) {
       // Evict the task instead of retrying, which would pause the writers again. Its controller decides whether to
       // retry.
@@ -170,7 +171,8 @@ export class Views {
       [...(this.#tasks.get(uid)?.values() ?? [])].some(({ outcome }) => !outcome);
     let isWatching = [...this.#tasks.keys()].some(isMaking);
     for (const { uid, directory, isInImage } of await storedViews(rootDirectory)) {
-      if (!records().some((record) => record.uid === uid && !record.cleaned)) await removeFiles(directory);
+      if (!records().some((record) => record.uid === uid && !record.cleaned))
+        await removeTaskDirectory(directory);
       else if (isInImage || isMaking(uid)) {
         isWatching = true;
         const space = await spaceOf(dirname(directory));

@@ -6,6 +6,7 @@
  * that node. The API server provisions the volume there when it binds the task. The scheduler counts the
  * volume's disk space as allocated even before it sees the new volume.
  */
+
 import { storedReference } from '../../../api/kinds/names.ts';
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import { holdProblem } from '../../../api/kinds/storage/claim-hold.ts';
@@ -16,6 +17,7 @@ import {
   populationProblem,
   waitsForConsumerReason,
 } from '../../../api/kinds/storage/data-source.ts';
+import { encryptedVolumeType, encryptsVolumes } from '../../../api/kinds/storage/encrypted-volume.ts';
 import { isSharedVolume, replicasAnnotation } from '../../../api/kinds/storage/shared-storage.ts';
 import {
   accessModeOf,
@@ -186,7 +188,8 @@ export class ClaimTable {
       return { problem: 'is unbound: no PersistentVolume matches it, and no StorageClass provisions one' };
     if (spec.accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
       return { problem: 'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support' };
-    return { bytes: storageAmount(spec.resources.requests) };
+    const bytes = storageAmount(spec.resources.requests);
+    return encryptsVolumes(storageClass) ? { bytes, volumeType: encryptedVolumeType } : { bytes };
   }
 
   #candidatesFor(claim: PersistentVolumeClaim): ClaimState {

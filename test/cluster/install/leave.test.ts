@@ -1,5 +1,13 @@
 /** Tests how `gantry leave` handles volume data on a machine whose cluster is unreachable. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -58,6 +66,32 @@ it.each([{ force: true }, { keepVolumes: true }])(
     expect(readdirSync(scratch)).toEqual([]);
   },
 );
+
+function storeEncryptedImage(): string {
+  const directory = join(home.nodeRoot, 'persistent/_encrypted/pvc-2.image');
+  mkdirSync(directory, { recursive: true });
+  writeFileSync(join(directory, 'disk.ext4'), '');
+  return join(directory, 'disk.ext4');
+}
+
+it('keeps an encrypted image, whose key stays in the cluster', async () => {
+  const image = storeEncryptedImage();
+  rmSync(join(volume, 'rows'));
+  expect(await leave({ keepVolumes: true })).toMatch(/volume pvc-2: .*only with its key/s);
+  expect(existsSync(image)).toBe(true);
+});
+
+it('on the last server, refuses to delete the key of a volume that it would keep', async () => {
+  storeEncryptedImage();
+  await writeJson(home.recordFile, {
+    cluster: 'c',
+    name: basename(scratch),
+    address: '127.0.0.1',
+    server: {},
+  });
+  await expect(leave({ force: true })).rejects.toThrow(/deletes the keys of .*\n {2}pvc-2\n/);
+  expect(existsSync(home.recordFile)).toBe(true);
+});
 
 it('with --delete-volumes removes everything', async () => {
   await leave({ deleteVolumes: true });

@@ -161,6 +161,7 @@ it("keeps a volume without a record and a user's link, but not the registry's vo
 
 it.each([
   ['a node holds a part of shared storage', ['shared-storage-n1/block'], 'shared volumes cannot be read'],
+  ['a volume is encrypted', ['_encrypted/pvc-1.image/disk.ext4'], 'their keys would be deleted'],
   // A file in place of the mount point makes the mount fail before any program runs.
   ['an image cannot be mounted', ['pvc-1.image/disk.xfs', 'pvc-1.image/mount'], 'the image is unchanged'],
   ["a node's volumes cannot be listed", ['.'], 'ENOTDIR'],

@@ -1,8 +1,10 @@
 // @module-tag ci
 /** Local volumes on a cluster with one node. */
+
 import { afterAll, beforeAll, expect } from 'vitest';
 import { LocalCluster } from '../local-cluster.ts';
 import { suiteOn } from '../shared-cluster.ts';
+import { encryptionSuite } from './encryption.suite.ts';
 import { healthSuite } from './health.suite.ts';
 import { snapshotsSuite } from './snapshots.suite.ts';
 import { volumeSizeSuite } from './volume-size.suite.ts';
@@ -16,5 +18,6 @@ afterAll(async () => {
 
 suiteOn(cluster, 'snapshots', snapshotsSuite);
 suiteOn(cluster, 'health', healthSuite);
+suiteOn(cluster, 'encryption', encryptionSuite);
 // This comes last, because it removes the cluster.
 suiteOn(cluster, 'volume-size', volumeSizeSuite);

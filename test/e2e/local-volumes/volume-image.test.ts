@@ -158,7 +158,7 @@ describe('the image of a volume', () => {
   it("gives way to a directory, and does not grow, if the node's disk has no room", async () => {
     await written();
     await expect(growImage(path, 2 ** 50)).rejects.toThrow("of the node's disk, which can spare only");
-    await agent().remove('pvc-1');
+    await agent().remove(path);
     await client.delete(PersistentVolume, { name: 'pvc-1' });
     expect([readdirSync(join(rootDirectory, 'persistent')), await mountsBelow(rootDirectory)]).toEqual([
       [],
@@ -197,7 +197,7 @@ describe('the image of a volume', () => {
         await written();
         expectRoomFor('8Mi');
         await expectOneDirectDevice();
-        await agent().remove('pvc-1');
+        await agent().remove(path);
         await client.delete(PersistentVolume, { name: 'pvc-1' });
       }
       expect(step).toBeGreaterThan(10);

@@ -24,6 +24,7 @@ export const backupSource: DataSource<VolumeBackup> = {
     return {
       // Sparse files and hard links can make the files' total size exceed that of their volume.
       bytes: Math.min(status.restoreBytes ?? status.sizeBytes ?? 0, claimBytes),
+      isEncrypted: status.claim?.encrypted ?? false,
       async work({ node, volume }, { client }) {
         const namespace = await client.get(Namespace, { name: metadata.namespace ?? '' });
         const place = { target, directory: directoryOf(backup, namespace), node };

@@ -4,6 +4,7 @@
  *
  * Invariant: the user's claim and its tasks are not touched until the staging claim holds all the data.
  */
+
 import {
   hasEnded,
   isRestorable,
@@ -28,6 +29,7 @@ import {
   progressReasons,
   waitsForConsumerReason,
 } from '../../../../api/kinds/storage/data-source.ts';
+import { encryptsVolumes, isEncryptedVolume } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import {
   isBuiltInProvisioner,
   localProvisioner,
@@ -122,6 +124,11 @@ function stage(restore: VolumeRestore, claim: PersistentVolumeClaim, facts: Rest
     return fail(
       'UnsupportedClass',
       "Gantry does not provision the claim's StorageClass; restore into a new claim",
+    );
+  if (facts.volume && isEncryptedVolume(facts.volume) && !encryptsVolumes(storageClass))
+    return fail(
+      'UnsupportedClass',
+      "the claim's volume is encrypted, but its StorageClass no longer encrypts; restore into a new claim",
     );
   if (claim.spec.volumeName === undefined && dataSourceOf(claim))
     return fail('ClaimNotBound', 'the claim is still being filled from its data source');

@@ -14,6 +14,7 @@ import {
   VolumeRestore,
 } from '../../../../api/kinds/resources.ts';
 import { holderOf } from '../../../../api/kinds/storage/claim-hold.ts';
+import { canEncrypt, encryptsVolumes } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { nodeOfVolume, selectedNodeOf } from '../../../../api/kinds/storage/volume-names.ts';
 import { claimKeysOf } from '../../../../api/kinds/tasks/task-references.ts';
 import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
@@ -121,6 +122,7 @@ async function readFacts(restore: VolumeRestore, context: ReconcileContext): Pro
   const tasks = cache(Task).list(namespace);
   // The staging claim names its volume only once that is filled.
   const unfilled = staging && cache(PersistentVolume).get(`pvc-${staging.metadata.uid}`);
+  const storageClass = cache(StorageClass).get(claim?.spec.storageClassName ?? '');
   return {
     backup: await client
       .get(VolumeBackup, { namespace, name: restore.spec.backupName })
@@ -130,12 +132,14 @@ async function readFacts(restore: VolumeRestore, context: ReconcileContext): Pro
     staging,
     stagedVolume: await volumeOf(staging, context),
     fillTask: unfilled && fillTaskOf(unfilled, context),
-    storageClass: cache(StorageClass).get(claim?.spec.storageClassName ?? ''),
+    storageClass,
     users: claim ? tasksThatMount(claim, tasks) : [],
     isReady: (node) => isConditionTrue(cache(Node).get(node)?.status.conditions, 'Ready'),
     chooseNode: (one) =>
       restoreNode(one, {
-        nodes: cache(Node).list(),
+        nodes: cache(Node)
+          .list()
+          .filter(({ status }) => !encryptsVolumes(storageClass) || canEncrypt(status)),
         volumes: cache(PersistentVolume).list(),
         tasks,
         claimNodes: nodesOfClaims(claims, context),

@@ -1,6 +1,12 @@
 /** Carries out one step of a VolumeMove. The controller may be killed after any write. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { PersistentVolume, Secret, StorageClass, Task, VolumeMove } from '../../../../api/kinds/resources.ts';
+import {
+  canEncrypt,
+  cannotEncryptMessage,
+  isEncryptedVolume,
+} from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { dynamicHostPorts } from '../../../../api/kinds/tasks/task-request.ts';
 import { ApiError, hasReason } from '../../../../api/meta/api-error.ts';
 import { withCondition } from '../../../../api/meta/conditions.ts';
@@ -125,7 +131,10 @@ async function startReceiver(transfer: Transfer, { client, clock, random, cache 
     throw new ApiError('Conflict', `node ${target.metadata.name} has no directory for persistent volumes`);
   for (const one of volumes) {
     const storageClass = cache(StorageClass).get(one.claim.spec.storageClassName ?? '');
-    await createIfMissing(client, PersistentVolume, targetVolume(transfer, one, storageClass));
+    const volume = targetVolume(transfer, one, storageClass);
+    if (isEncryptedVolume(volume) && !canEncrypt(target.status))
+      throw new ApiError('Conflict', cannotEncryptMessage(target.metadata.name));
+    await createIfMissing(client, PersistentVolume, volume);
   }
   await createIfMissing(client, Secret, keySecret(move, await selfSigned(clock.now(), peerName)));
   const port = dynamicHostPorts.first + Math.floor(random.next() * dynamicHostPorts.count);

@@ -3,6 +3,7 @@
  * the two data tasks. Their names derive from the move's UID, and an annotation leads back to the move.
  * Pure functions.
  */
+
 import { systemNamespace, taskNetworksCondition } from '../../../../api/kinds/names.ts';
 import type {
   Node,
@@ -12,6 +13,7 @@ import type {
   Task,
   VolumeMove,
 } from '../../../../api/kinds/resources.ts';
+import { encryptedParameter, isEncryptedVolume } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { bytesOf } from '../../../../api/kinds/storage/local-volume.ts';
 import type { ClaimedVolume } from '../../../../api/kinds/storage/move-rules.ts';
 import { taskAddress } from '../../../../api/kinds/tasks/task-address.ts';
@@ -20,7 +22,7 @@ import { type KubeObject, keyOf } from '../../../../api/meta/object-meta.ts';
 import type { DeepPartial, Draft } from '../../../../client/client.ts';
 import { familyOf, hostAndPort } from '../../../../lib/ip-address.ts';
 import { replacementVolume } from '../claim-switch.ts';
-import { dataTask } from '../data-task.ts';
+import { dataTask, scratchVolume } from '../data-task.ts';
 import { receiverScript, senderScript } from './scripts.ts';
 
 /** Annotation on the objects that a VolumeMove creates, set by its controller. The `namespace/name` of the move. */
@@ -49,7 +51,17 @@ export function targetVolume(
   storageClass: StorageClass | undefined,
 ): PersistentVolume {
   const directory = node.status.volumeDirectory ?? '';
-  const place = { name: targetName(move, one), node: node.metadata.name, directory, storageClass };
+  // The class may have been deleted or replaced, and an encrypted volume stays encrypted all the same.
+  const parameters = {
+    ...storageClass?.parameters,
+    ...(isEncryptedVolume(one.volume) && { [encryptedParameter]: 'true' }),
+  };
+  const place = {
+    name: targetName(move, one),
+    node: node.metadata.name,
+    directory,
+    storageClass: { parameters },
+  };
   const target = replacementVolume(one.claim, place);
   const { capacity } = (bytesOf(one.volume) > bytesOf(target) ? one.volume : target).spec;
   const { labels } = one.volume.metadata;
@@ -119,7 +131,7 @@ interface TransferPart {
 }
 
 function transferTask(
-  { move, source, target }: Transfer,
+  { move, source, target, volumes: moved }: Transfer,
   { part, node, script, env, volumes, container }: TransferPart,
 ): Draft<Task> {
   const finish = { path: 'finish', fieldRef: { fieldPath: `metadata.annotations['${finishAnnotation}']` } };
@@ -139,7 +151,8 @@ function transferTask(
     },
     mounts: {
       ...Object.fromEntries(volumes.map((one, index) => [`/volumes/${index}`, { persistentVolume: one }])),
-      '/work': { emptyDir: {} },
+      // The scripts keep lists of file names here.
+      '/work': scratchVolume(moved.some(({ volume }) => isEncryptedVolume(volume))),
       '/key': { secret: { secretName: transferName(move, 'key'), defaultMode: 0o400 } },
       '/signal': { downwardAPI: { items: [finish] } },
     },

@@ -1,6 +1,8 @@
 /** A PersistentVolumeClaim as a data source: a clone, or the source of a snapshot. */
+
 import { PersistentVolume, PersistentVolumeClaim } from '../../../../api/kinds/resources.ts';
 import { isUnpopulated } from '../../../../api/kinds/storage/data-source.ts';
+import { isEncryptedVolume } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { bytesOf } from '../../../../api/kinds/storage/local-volume.ts';
 import { nodeOfVolume } from '../../../../api/kinds/storage/volume-names.ts';
 import type { Caches } from '../../../../client/controller.ts';
@@ -20,6 +22,7 @@ export const claimSource: DataSource<PersistentVolumeClaim> = {
     const home = nodeOfVolume(volume);
     return {
       bytes: bytesOf(volume),
+      isEncrypted: isEncryptedVolume(volume),
       node: home ?? requiredNode(claim, caches),
       volume,
       caveat:

@@ -5,6 +5,7 @@
  * Invariant: a data task starts only on a volume that is marked as unpopulated, and the mark is removed only
  * after a data task has copied and synced everything.
  */
+
 import { systemNamespace } from '../../../../api/kinds/names.ts';
 import { PersistentVolume, Task } from '../../../../api/kinds/resources.ts';
 import {
@@ -13,6 +14,7 @@ import {
   unpopulatedAnnotation,
 } from '../../../../api/kinds/storage/data-source.ts';
 import { awaitsDirectory } from '../../../../api/kinds/storage/directory-volume.ts';
+import { isEncryptedVolume } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import {
   dataMissingAnnotation,
   dataTaskLabel,
@@ -28,7 +30,7 @@ import { ignoringChanges, isApiRejection } from '../../../toolkit/ignoring-chang
 import { dataTask, fillPurpose } from '../data-task.ts';
 import { chooseNode } from './node-choice.ts';
 import { failedCopiesAnnotation, failureAnnotations, whyAbandoned } from './paused-attempts.ts';
-import { isProblem, type SourceData, type SourceProblem, targetPath } from './source.ts';
+import { encryptedSource, isProblem, type SourceData, type SourceProblem, targetPath } from './source.ts';
 
 export interface FillState extends SourceProblem {
   /** Whether the state is reported as a warning, because the user may have to act. */
@@ -151,6 +153,7 @@ async function startTask(
   context: ReconcileContext,
 ): Promise<FillState> {
   const { client } = context;
+  if (source.isEncrypted && !isEncryptedVolume(volume)) return { ...encryptedSource, isWarning: true };
   if (awaitsDirectory(volume)) return { reason: 'Provisioning', message: "creating the volume's directory" };
   const node = chooseNode({ only: source.node, volumes: [volume, source.volume ?? []].flat() }, context);
   if (node === undefined) {

@@ -1,5 +1,7 @@
 /** Chooses the node on which a volume is filled when no scheduler has chosen one. */
+
 import { Node, PersistentVolume } from '../../../../api/kinds/resources.ts';
+import { canEncrypt } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { bytesOf, nodeThatHolds } from '../../../../api/kinds/storage/local-volume.ts';
 import { reachOf, unmetCondition } from '../../../../api/kinds/storage/volume-access.ts';
 import { isConditionTrue } from '../../../../api/meta/conditions.ts';
@@ -11,13 +13,18 @@ interface Constraints {
   only?: string | undefined;
   /** The volumes that the node must be able to mount. */
   volumes: readonly PersistentVolume[];
+  /** Whether the node must create an encrypted volume. */
+  isEncrypted?: boolean;
 }
 
 /**
  * Returns the node that the source or a volume dictates. If neither does, returns the ready, untainted node
  * with the most disk space that no volume has reserved.
  */
-export function chooseNode({ only, volumes }: Constraints, { cache }: Caches): string | undefined {
+export function chooseNode(
+  { only, volumes, isEncrypted }: Constraints,
+  { cache }: Caches,
+): string | undefined {
   const reaches = volumes.map(reachOf);
   const nodes = cache(Node)
     .list()
@@ -33,8 +40,8 @@ export function chooseNode({ only, volumes }: Constraints, { cache }: Caches): s
   }
   const freeBytes = ({ metadata, status }: Node): number =>
     (resourceAmounts(status.allocatable)['ephemeral-storage'] ?? 0) - (reserved.get(metadata.name) ?? 0);
-  return nodes.filter(acceptsVolumes).sort((left, right) => freeBytes(right) - freeBytes(left))[0]?.metadata
-    .name;
+  const able = nodes.filter((node) => acceptsVolumes(node) && (!isEncrypted || canEncrypt(node.status)));
+  return able.sort((left, right) => freeBytes(right) - freeBytes(left))[0]?.metadata.name;
 }
 
 function acceptsVolumes({ spec, status }: Node): boolean {

@@ -21,6 +21,7 @@ import {
   populateNowAnnotation,
   waitsForConsumerReason,
 } from '../../../../api/kinds/storage/data-source.ts';
+import { encryptsVolumes } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import {
   claimKeysOfVolume,
   isBuiltInProvisioner,
@@ -41,7 +42,7 @@ import { ignoringChanges, isWritten } from '../../../toolkit/ignoring-changes.ts
 import { decideProvisioning } from '../provisioning.ts';
 import { createUnpopulated, type FillState, filledVolumeOf, fillVolume } from './fill.ts';
 import { chooseNode } from './node-choice.ts';
-import { isProblem, type SourceData, type SourceProblem } from './source.ts';
+import { encryptedSource, isProblem, type SourceData, type SourceProblem } from './source.ts';
 import { dataSources, resolveSource } from './sources.ts';
 import { discardIfStranded } from './stranded-volume.ts';
 
@@ -137,6 +138,8 @@ async function provision(
   context: ReconcileContext,
 ): Promise<FillState | undefined> {
   const { cache } = context;
+  const isEncrypted = encryptsVolumes(storageClass);
+  if (source.isEncrypted && !isEncrypted) return blocked(encryptedSource);
   const selected = selectedNodeOf(claim);
   const isImmediate =
     storageClass.volumeBindingMode === 'Immediate' ||
@@ -149,7 +152,8 @@ async function provision(
     if (selected !== undefined) await deselect(claim, context);
     return blocked({ reason: 'ProvisioningFailed', message });
   };
-  const node = source.node ?? selected ?? chooseNode({ volumes: [source.volume ?? []].flat() }, context);
+  const node =
+    source.node ?? selected ?? chooseNode({ volumes: [source.volume ?? []].flat(), isEncrypted }, context);
   if (node === undefined) return fail('no ready node can hold the volume');
   const placed = {
     ...claim,

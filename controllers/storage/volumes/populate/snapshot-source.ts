@@ -1,5 +1,7 @@
 /** A local VolumeSnapshot as a data source. */
+
 import { PersistentVolume, VolumeSnapshot, VolumeSnapshotContent } from '../../../../api/kinds/resources.ts';
+import { isEncryptedVolume } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { bytesOf } from '../../../../api/kinds/storage/local-volume.ts';
 import { localProvisioner, nodeOfVolume } from '../../../../api/kinds/storage/volume-names.ts';
 import type { DataSource } from './source.ts';
@@ -23,6 +25,11 @@ export const snapshotSource: DataSource<VolumeSnapshot> = {
     if (!volume || volume.spec.claimRef?.uid !== content.metadata.uid) return notReady;
     // Nothing writes to a snapshot, so the copy needs no point-in-time view.
     const work = () => copyOf(volume.metadata.name, { pointInTime: false });
-    return { bytes: bytesOf(volume), node: nodeOfVolume(volume), work };
+    return {
+      bytes: bytesOf(volume),
+      isEncrypted: isEncryptedVolume(volume),
+      node: nodeOfVolume(volume),
+      work,
+    };
   },
 };

@@ -1,5 +1,7 @@
 /** The interface between the populate controller and the kinds that a claim can name as its data source. */
+
 import type { PersistentVolume, Resource } from '../../../../api/kinds/resources.ts';
+import { encryptedParameter } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import type { KubeObject } from '../../../../api/meta/object-meta.ts';
 import type { Caches, ReconcileContext } from '../../../../client/controller.ts';
 import type { DataTask } from '../data-task.ts';
@@ -19,6 +21,8 @@ export type FillWork = Omit<DataTask, 'name' | 'purpose' | 'node'>;
 export interface SourceData {
   /** The smallest volume that may receive the data. */
   bytes: number;
+  /** Whether the data comes from an encrypted volume, so that only another such volume may receive it. */
+  isEncrypted: boolean;
   /** The only node that can read the data. Unset if any node can. */
   node?: string | undefined;
   /** The volume that holds the data. The node must be able to mount it. */
@@ -42,6 +46,11 @@ export interface DataSource<T extends KubeObject = KubeObject> {
   reads?: readonly Resource<KubeObject>[];
   resolve(source: T, caches: Caches): SourceData | SourceProblem;
 }
+
+export const encryptedSource: SourceProblem = {
+  reason: 'SourceEncrypted',
+  message: `the source is encrypted, and the claim's volume would not be; create the claim again with a StorageClass that has the parameter ${encryptedParameter}: "true"`,
+};
 
 export function isProblem(source: SourceData | SourceProblem): source is SourceProblem {
   return 'reason' in source;

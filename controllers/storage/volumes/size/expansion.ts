@@ -5,7 +5,9 @@
  * server reserves on the node's disk. The node agent then grows the file system and reports its new size. Every
  * other provisioner expands its own volumes, and writes the claim's conditions itself.
  */
+
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../api/kinds/resources.ts';
+import { isEncryptedVolume } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { isProvisioned } from '../../../../api/kinds/storage/volume-names.ts';
 import {
   annotatedBytes,
@@ -58,8 +60,14 @@ export function nodeResizeState(
   const { metadata, spec } = volume;
   if (storageBytes(usableCapacity(claim, volume)) === storageBytes(spec.capacity)) return undefined;
   const [size, error] = [spec.capacity['storage'], metadata.annotations?.[resizeErrorAnnotation]];
+  const hint = isEncryptedVolume(volume)
+    ? "; if this lasts, restart the claim's tasks, because some nodes cannot grow an encrypted volume that is in use"
+    : '';
   return error === undefined
-    ? { type: 'FileSystemResizePending', message: `waiting for the node to grow the file system to ${size}` }
+    ? {
+        type: 'FileSystemResizePending',
+        message: `waiting for the node to grow the file system to ${size}${hint}`,
+      }
     : { type: 'NodeResizeError', message: `the node cannot grow the file system to ${size}: ${error}` };
 }
 

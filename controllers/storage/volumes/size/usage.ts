@@ -2,6 +2,7 @@
  * Decides what follows from a volume's usage: the claim's annotations, its AlmostFull condition, and automatic
  * growth. Pure functions.
  */
+
 import { sizeParameterAdvice } from '../../../../api/kinds/applications/size-parameter.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../api/kinds/resources.ts';
 import {
@@ -10,6 +11,7 @@ import {
   isElastic,
   maxBytesOf,
 } from '../../../../api/kinds/storage/elastic-volume.ts';
+import { encryptedAnnotation, isEncryptedVolume } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { isProvisioned, nodeOfVolume } from '../../../../api/kinds/storage/volume-names.ts';
 import {
   almostFullCondition,
@@ -47,6 +49,7 @@ export function annotationChanges(
       reported[usedBytesAnnotation] ?? (isProvisioned(volume) ? undefined : own[usedBytesAnnotation]),
     [usedInodesAnnotation]: reported[usedInodesAnnotation],
     [sizeLimitAnnotation]: reported[sizeLimitAnnotation],
+    [encryptedAnnotation]: isEncryptedVolume(volume) ? 'true' : undefined,
     [volumeNodeAnnotation]: nodeOfVolume(volume),
   };
   return Object.fromEntries(

@@ -15,6 +15,7 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { beingDeletedAnnotation, contentFinalizer } from '../../../../api/kinds/snapshots/snapshot-names.ts';
 import { isUnpopulated } from '../../../../api/kinds/storage/data-source.ts';
+import { encryptedParameter, isEncryptedVolume } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { bytesOf, localVolume } from '../../../../api/kinds/storage/local-volume.ts';
 import {
   holdsSnapshot,
@@ -182,6 +183,7 @@ function sourceOf({ spec }: VolumeSnapshotContent, { cache }: Caches): SourceDat
   return {
     bytes: bytesOf(volume),
     node: nodeOfVolume(volume),
+    isEncrypted: isEncryptedVolume(volume),
     work: () => copyOf(name, { pointInTime: true }),
   };
 }
@@ -207,15 +209,16 @@ async function createVolume(
   // The copy needs a size limit too, because files that share blocks in the source take separate space in the copy.
   const { annotations } =
     context.cache(PersistentVolume).get(content.spec.source.volumeHandle ?? '')?.metadata ?? {};
-  const parameters = { [sizeLimitParameter]: annotations?.[sizeLimitAnnotation] ?? 'hard' };
-  const { metadata, spec, ...rest } = localVolume(
+  const parameters = {
+    [sizeLimitParameter]: annotations?.[sizeLimitAnnotation] ?? 'hard',
+    [encryptedParameter]: String(source.isEncrypted),
+  };
+  const volume = localVolume(
     { metadata: content.metadata, spec: request },
     { reclaimPolicy: content.spec.deletionPolicy, parameters },
-    { node, directory },
+    { node, directory, name: volumeNameOf(content) },
   );
-  const name = volumeNameOf(content);
-  const own = { local: { path: `${directory}/${name}` }, claimRef: referenceTo(content) };
-  return createUnpopulated({ ...rest, metadata: { ...metadata, name }, spec: { ...spec, ...own } }, context);
+  return createUnpopulated({ ...volume, spec: { ...volume.spec, claimRef: referenceTo(content) } }, context);
 }
 
 function referenceTo({ apiVersion, kind, metadata: { name, uid = '' } }: VolumeSnapshotContent) {

@@ -241,6 +241,18 @@ describe('a policy', () => {
     expect(JSON.stringify(records)).not.toContain('managedFields');
   });
 
+  it("that records every body leaves out a volume's key", async () => {
+    follow({ level: 'RequestResponse' });
+    const [system, name] = ['/api/v1/namespaces/kube-system/secrets', 'volume-key-pvc-1-0123abcd'];
+    const data = { key: encodedMarker };
+    await server.post(system, { metadata: { name }, type: 'gantry.dev/volume-key', data });
+    await server.mergePatch(`${system}/${name}`, { data });
+    for (const url of [`${system}/${name}`, `${system}/${name}?versions=true`, '/api/v1/secrets'])
+      await server.get(url);
+    expect(records.map(({ code }) => code)).toEqual([201, 200, 200, 200, 200]);
+    expect(JSON.stringify(records)).not.toContain(encodedMarker);
+  });
+
   it('that keeps Secrets at Metadata also keeps them out of the line of a transaction', async () => {
     follow({ level: 'Metadata', ...core(['secrets']) }, { level: 'RequestResponse' });
     const body = { metadata: { name: 'joint' }, data: { password: encodedMarker } };

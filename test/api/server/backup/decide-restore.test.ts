@@ -91,6 +91,14 @@ function restore({ both = [], saved = [], now = [], isNewCluster, namespace }: S
   return (one: AnyObject): AnyObject | undefined => plan.after(keyIn(one));
 }
 
+it("a restore of one namespace brings back its volumes' keys, and no others", () => {
+  const [own, other] = ['pvc-data', 'pvc-other'].map((name) =>
+    object(names.Secret, `volume-key-${name}-0123abcd`, { metadata: { namespace: 'kube-system' } }),
+  ) as [AnyObject, AnyObject];
+  const after = restore({ saved: [claim(), volume(), own, other], namespace: 'default' });
+  expect([after(own), after(other)]).toEqual([own, undefined]);
+});
+
 const job = object(names.Job, 'web', { spec: {} });
 const changed = (kind: Kind, name: string, spec = {}): Situation => ({
   saved: [object(kind, name, { spec: { ...spec, size: 1 } })],

@@ -262,6 +262,8 @@ it('an upgraded cluster without Secrets also delays encryption, so that it can b
   await onClock(clock, server.server.start());
   expect((await onClock(clock, server.post(secrets, draft('db')))).status).toBe(201);
   expect(await storedText()).toContain(encoded);
+  const volumeKey = server.post('/api/v1/namespaces/kube-system/secrets', draft('volume-key-pvc-1-0123abcd'));
+  expect((await onClock(clock, volumeKey)).body.message).toContain('until the cluster encrypts its Secrets');
   await onClock(clock, server.server.close());
   servers.length = 0;
 });

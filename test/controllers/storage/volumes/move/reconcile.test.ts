@@ -1,5 +1,6 @@
 // @module-tag ci
 /** The steps of a VolumeMove, and how it ends when something goes wrong. scripts.test.ts tests the copy itself. */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   Job,
@@ -8,9 +9,11 @@ import {
   PersistentVolumeClaim,
   PodDisruptionBudget,
   RoleBinding,
+  StorageClass,
   Task,
   VolumeMove,
 } from '../../../../../api/kinds/resources.ts';
+import { isEncryptedVolume } from '../../../../../api/kinds/storage/encrypted-volume.ts';
 import { nodeOfVolume } from '../../../../../api/kinds/storage/volume-names.ts';
 import { isServing } from '../../../../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../../../../api/meta/api-error.ts';
@@ -22,6 +25,7 @@ import {
   switchClaims,
 } from '../../../../../controllers/storage/volumes/claim-switch.ts';
 import { dataTask as newDataTask } from '../../../../../controllers/storage/volumes/data-task.ts';
+import { encryptedClass } from '../../../../kit/encrypted-class.ts';
 import { MoveCluster, moveKey } from './move-cluster.ts';
 
 let world: MoveCluster;
@@ -35,6 +39,25 @@ const says = (text: string) => world.until(async () => !!(await world.status()).
 const dataTask = async (part: string) =>
   (await world.tasks('kube-system')).find(({ metadata }) => metadata.name.includes(part))!;
 const claimKey = { namespace: 'default', name: 'data' };
+
+it('an encrypted volume moves to a node that can encrypt, and stays encrypted without its class', async () => {
+  for (const node of ['n1', 'n3']) await world.setNode(node, { volumeTypes: ['encrypted'] });
+  await world.client.create(StorageClass, encryptedClass);
+  await world.client.create(PersistentVolumeClaim, {
+    metadata: claimKey,
+    spec: {
+      storageClassName: 'encrypted',
+      accessModes: ['ReadWriteOnce'],
+      resources: { requests: { storage: '1Gi' } },
+    },
+  });
+  await world.run('db', ['data']);
+  await world.client.delete(StorageClass, encryptedClass.metadata);
+  await world.startMove();
+  await world.ended();
+  await world.expectSettledOn('n3');
+  expect((await world.volumes()).map(isEncryptedVolume)).toEqual([true]);
+});
 
 it('claims that tasks use together move together, and the downtime is measured', async () => {
   await world.run('db', ['data', 'wal']);

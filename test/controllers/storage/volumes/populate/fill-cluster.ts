@@ -39,7 +39,11 @@ export class FillCluster {
     const cluster = new FillCluster(await SchedulerCluster.open());
     const allocatable = { cpu: '4', pods: '10', 'ephemeral-storage': '6Gi' };
     for (const name of ['n1', 'n2'])
-      await cluster.cell.createNode(name, { allocatable, provisionsVolumes: true, volumeTypes: ['nfs'] });
+      await cluster.cell.createNode(name, {
+        allocatable,
+        provisionsVolumes: true,
+        volumeTypes: ['nfs', 'encrypted'],
+      });
     cluster.startControllers();
     return cluster;
   }

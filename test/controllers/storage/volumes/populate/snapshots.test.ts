@@ -1,10 +1,12 @@
 // @module-tag ci
 /** The VolumeSnapshot API: local snapshots, and the contents that a CSI driver's csi-snapshotter acts on. */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   PersistentVolume,
   PersistentVolumeClaim,
   ResourceQuota,
+  StorageClass,
   VolumeSnapshot,
   VolumeSnapshotClass,
   VolumeSnapshotContent,
@@ -17,6 +19,7 @@ import {
   secretNameAnnotation,
   secretNamespaceAnnotation,
 } from '../../../../../api/kinds/snapshots/snapshot-names.ts';
+import { isEncryptedVolume } from '../../../../../api/kinds/storage/encrypted-volume.ts';
 import {
   dataTaskVolumes,
   holdsSnapshot,
@@ -24,6 +27,7 @@ import {
 } from '../../../../../api/kinds/storage/volume-names.ts';
 import type { Client } from '../../../../../client/client.ts';
 import { FaultyClient } from '../../../../../client/testing/index.ts';
+import { encryptedClass } from '../../../../kit/encrypted-class.ts';
 import { FillCluster } from './fill-cluster.ts';
 
 const namespace = 'team';
@@ -55,6 +59,18 @@ async function complete(name = 'snap'): Promise<void> {
   await cluster.finish(await cluster.untilDataTask(), 'Succeeded');
   await untilReady(name);
 }
+
+it('a snapshot of an encrypted volume is encrypted, and neither fills a plain claim', async () => {
+  await cluster.client.create(StorageClass, encryptedClass);
+  await cluster.boundClaim('data', { namespace, spec: { storageClassName: 'encrypted' } });
+  await take();
+  await complete();
+  await cluster.createClaim('restored', fromSnapshot(), tenant);
+  const dataSource = { kind: 'PersistentVolumeClaim', name: 'data' };
+  await cluster.createClaim('clone', { namespace, spec: { dataSource } }, tenant);
+  for (const name of ['restored', 'clone']) await cluster.untilReason(name, 'SourceEncrypted', namespace);
+  expect((await cluster.volumes()).map(isEncryptedVolume)).toEqual([true, true]);
+});
 
 describe('a local snapshot', () => {
   let source: string;
