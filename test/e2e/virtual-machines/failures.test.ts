@@ -4,13 +4,18 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { tryOrUndefined } from '../../../lib/errors.ts';
+import { encryptedClass } from '../../kit/encrypted-class.ts';
 import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { nodeTraces } from '../node-traces.ts';
 import { shell, untilStopped } from '../sandbox-steps.ts';
 import { machineCluster, machinePrerequisites, memory } from './machine-cluster.ts';
 
 const small = memory('64Mi');
-const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '16Mi' } } };
+const claim = {
+  storageClassName: encryptedClass.metadata.name,
+  accessModes: ['ReadWriteOnce'],
+  resources: { requests: { storage: '16Mi' } },
+};
 
 describe('a task in a virtual machine', machinePrerequisites, () => {
   const { cluster, apply, output, expectContainers, inside, qemuOf, killAgent } =
@@ -36,7 +41,8 @@ describe('a task in a virtual machine', machinePrerequisites, () => {
     ]);
   });
 
-  it('has init containers, a shared PID namespace, sysctls, an fsGroup and the time of its node', async () => {
+  it('has init containers, a shared PID namespace, sysctls, an encrypted claim, an fsGroup and the time of its node', async () => {
+    await apply('StorageClass', 'encrypted', encryptedClass);
     const volumeMounts = [{ name: 'data', mountPath: '/data' }];
     const securityContext = {
       runAsUser: 1000,
