@@ -319,6 +319,8 @@ export const names = {
   ValidatingAdmissionPolicy: declareKind('ValidatingAdmissionPolicy', admission, basic),
   APIService: declareKind('APIService', { ...extensions, group: 'apiregistration.k8s.io' }, basic),
   ValidatingAdmissionPolicyBinding: declareKind('ValidatingAdmissionPolicyBinding', admission, basic),
+  MutatingAdmissionPolicy: declareKind('MutatingAdmissionPolicy', admission, basic),
+  MutatingAdmissionPolicyBinding: declareKind('MutatingAdmissionPolicyBinding', admission, basic),
   ...infrastructureNames,
 } as const satisfies Record<string, KindNames & { traits: Traits }>;
 

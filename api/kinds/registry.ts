@@ -7,6 +7,8 @@ import { namespaceKind } from './access/namespace.ts';
 import { clusterRoleKind, roleKind } from './access/role.ts';
 import { clusterRoleBindingKind, roleBindingKind } from './access/role-binding.ts';
 import { serviceAccountKind } from './access/service-account.ts';
+import { mutatingAdmissionPolicyKind } from './admission/mutating-admission-policy.ts';
+import { mutatingAdmissionPolicyBindingKind } from './admission/mutating-admission-policy-binding.ts';
 import { mutatingWebhookConfigurationKind } from './admission/mutating-webhook-configuration.ts';
 import { validatingAdmissionPolicyKind } from './admission/validating-admission-policy.ts';
 import { validatingAdmissionPolicyBindingKind } from './admission/validating-admission-policy-binding.ts';
@@ -193,5 +195,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(validatingWebhookConfigurationKind),
   anyKind(validatingAdmissionPolicyKind),
   anyKind(validatingAdmissionPolicyBindingKind),
+  anyKind(mutatingAdmissionPolicyKind),
+  anyKind(mutatingAdmissionPolicyBindingKind),
   anyKind(apiServiceKind),
 ];

@@ -211,6 +211,16 @@ export const ResourceQuota = resource<import('./quotas/resource-quota.ts').Resou
 export type ResourceQuota = import('./quotas/resource-quota.ts').ResourceQuota;
 export const LimitRange = resource<import('./quotas/limit-range.ts').LimitRange>(names.LimitRange);
 export type LimitRange = import('./quotas/limit-range.ts').LimitRange;
+export const MutatingAdmissionPolicy = resource<
+  import('./admission/mutating-admission-policy.ts').MutatingAdmissionPolicy
+>(names.MutatingAdmissionPolicy);
+export type MutatingAdmissionPolicy =
+  import('./admission/mutating-admission-policy.ts').MutatingAdmissionPolicy;
+export const MutatingAdmissionPolicyBinding = resource<
+  import('./admission/mutating-admission-policy-binding.ts').MutatingAdmissionPolicyBinding
+>(names.MutatingAdmissionPolicyBinding);
+export type MutatingAdmissionPolicyBinding =
+  import('./admission/mutating-admission-policy-binding.ts').MutatingAdmissionPolicyBinding;
 export const MutatingWebhookConfiguration = resource<
   import('./admission/mutating-webhook-configuration.ts').MutatingWebhookConfiguration
 >(names.MutatingWebhookConfiguration);
@@ -374,6 +384,8 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   APIService,
   MutatingWebhookConfiguration,
   ValidatingWebhookConfiguration,
+  MutatingAdmissionPolicyBinding,
+  MutatingAdmissionPolicy,
   ValidatingAdmissionPolicyBinding,
   ValidatingAdmissionPolicy,
   RoleBinding,

@@ -11,6 +11,7 @@ import type { Random } from '../../lib/random.ts';
 import type { ImagePolicy } from '../kinds/resources.ts';
 import type { ImageName } from '../kinds/tasks/image-reference.ts';
 import { ApiError } from '../meta/api-error.ts';
+import type { AnyObject } from '../meta/object-meta.ts';
 import type { Credential } from '../registry/credentials.ts';
 import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
@@ -118,6 +119,8 @@ export interface Call {
   audit: AuditNotes;
   /** If set, the user may list and watch only the objects with these names. */
   visibleNames?: readonly string[] | undefined;
+  /** The object that the client has asked for, if a MutatingAdmissionPolicy has changed it. */
+  beforePolicies?: AnyObject | undefined;
 }
 
 /** Handles one API verb, such as get or create, and returns the response. */

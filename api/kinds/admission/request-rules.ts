@@ -7,6 +7,7 @@ import type { Static } from 'typebox';
 import { firstLineOf } from '../../../lib/errors.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
+import { PatchTypeError } from '../custom/cel-patch-types.ts';
 import { type CelCompileOptions, compileCel } from '../custom/cel-program.ts';
 import { rules } from '../field-rules.ts';
 import { exactlyOneOf } from '../kubernetes-shapes.ts';
@@ -187,6 +188,9 @@ export function expressionCauses(expression: string, path: string, terms: CelCom
     compileCel(expression, terms);
     return [];
   } catch (error) {
-    return causeIf(path, `compilation failed: ${firstLineOf(error)}`);
+    return causeIf(
+      path,
+      `${error instanceof PatchTypeError ? '' : 'compilation failed: '}${firstLineOf(error)}`,
+    );
   }
 }

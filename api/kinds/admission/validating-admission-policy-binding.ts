@@ -2,50 +2,18 @@
 
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
-import { forbidden, objectNameCauses, requiredValue } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
+import { requiredValue } from '../causes.ts';
+import { defineKind } from '../define-kind.ts';
 import { asSet } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
-import {
-  atomic,
-  describedObject,
-  labelSelectorShape,
-  list,
-  objectShape,
-  oneOf,
-  optional,
-  text,
-  withDefault,
-} from '../shapes.ts';
-import { anyName, labelSelectorCauses } from '../value-rules.ts';
-import { matchCauses, matchResourcesShape } from './match-resources.ts';
+import { describedObject, list, objectShape, oneOf, optional } from '../shapes.ts';
+import { bindingCauses, bindingColumns, bindingFields } from './binding-fields.ts';
 
 const description = 'Enforces a ValidatingAdmissionPolicy on the matching requests.';
 
 const bindingShape = objectShape(names.ValidatingAdmissionPolicyBinding, description, {
   spec: describedObject('The policy to enforce, and the requests that it applies to.', {
-    policyName: withDefault(text('The name of the ValidatingAdmissionPolicy to enforce.'), ''),
-    paramRef: optional(
-      atomic(
-        describedObject(
-          'Selects the parameter objects. The policy is evaluated once for each, as `params`.',
-          {
-            name: optional(text('The name of the parameter object.')),
-            namespace: optional(
-              text('The namespace of the parameter object. Defaults to the namespace of the request.'),
-            ),
-            selector: optional(labelSelectorShape),
-            parameterNotFoundAction: optional(
-              oneOf(
-                ['Allow', 'Deny'],
-                'Whether to allow or deny the request if no parameter object is found.',
-              ),
-            ),
-          },
-        ),
-      ),
-    ),
-    matchResources: optional(matchResourcesShape),
+    ...bindingFields(names.ValidatingAdmissionPolicy.kind),
     validationActions: optional(
       asSet(
         list(
@@ -58,46 +26,15 @@ const bindingShape = objectShape(names.ValidatingAdmissionPolicyBinding, descrip
 });
 
 export type ValidatingAdmissionPolicyBinding = Static<typeof bindingShape>;
-export type ParamRef = NonNullable<ValidatingAdmissionPolicyBinding['spec']['paramRef']>;
 
 export const validatingAdmissionPolicyBindingKind = defineKind<ValidatingAdmissionPolicyBinding>({
   ...names.ValidatingAdmissionPolicyBinding,
   schema: bindingShape,
-  columns: [
-    nameColumn,
-    textColumn('PolicyName', 'The name of the bound policy.', ({ spec }) => spec.policyName),
-    textColumn('ParamRef', 'The parameter object passed to the policy.', ({ spec: { paramRef } }) =>
-      paramRef ? [paramRef.namespace ?? '*', paramRef.name ?? '*'].join('/') : '<unset>',
-    ),
-    ageColumn,
-  ],
+  columns: bindingColumns,
   strategy: {
-    validate: ({ spec: { policyName, paramRef, matchResources, validationActions = [] } }) => [
-      ...(policyName === ''
-        ? [requiredValue('spec.policyName')]
-        : objectNameCauses(policyName, 'spec.policyName')),
-      ...(paramRef ? paramCauses(paramRef) : []),
-      ...(matchResources ? matchCauses(matchResources, 'spec.matchResources') : []),
-      ...actionCauses(validationActions),
-    ],
+    validate: ({ spec }) => [...bindingCauses(spec), ...actionCauses(spec.validationActions ?? [])],
   },
 });
-
-function paramCauses({ name, selector, parameterNotFoundAction }: ParamRef): Cause[] {
-  const path = 'spec.paramRef';
-  const both = 'name and selector are mutually exclusive';
-  return [
-    ...(name === undefined && !selector
-      ? [requiredValue(path, 'one of name or selector must be specified')]
-      : []),
-    ...(name !== undefined && selector
-      ? [forbidden(`${path}.name`, both), forbidden(`${path}.selector`, both)]
-      : []),
-    ...causeIf(`${path}.name`, name !== undefined && anyName(name)),
-    ...labelSelectorCauses(selector, `${path}.selector`),
-    ...(parameterNotFoundAction === undefined ? [requiredValue(`${path}.parameterNotFoundAction`)] : []),
-  ];
-}
 
 function actionCauses(actions: readonly string[]): Cause[] {
   const path = 'spec.validationActions';

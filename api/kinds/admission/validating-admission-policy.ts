@@ -7,14 +7,11 @@ import Type, { type Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
 import { requiredValue } from '../causes.ts';
-import type { CelCompileOptions } from '../custom/cel-program.ts';
-import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn } from '../define-kind.ts';
 import { anyValue, rules } from '../field-rules.ts';
 import { anyConditionsShape, replacedByPatch } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
 import {
-  atomic,
-  atomicObject,
   closedObject,
   describedObject,
   list,
@@ -24,53 +21,17 @@ import {
   text,
   withDefault,
 } from '../shapes.ts';
-import {
-  among,
-  dnsSubdomain,
-  letterFirstLabel,
-  matching,
-  maxItems,
-  maxLength,
-  standardConditions,
-  unique,
-} from '../value-rules.ts';
-import { matchCauses, matchResourcesShape } from './match-resources.ts';
-import {
-  conditionCauses,
-  conditionTerms,
-  expressionCauses,
-  failurePolicyField,
-  matchConditionsShape,
-} from './request-rules.ts';
+import { among, matching, maxItems, maxLength, standardConditions, unique } from '../value-rules.ts';
+import { paramKindColumn, policyCauses, policyFields, policyTerms, variablesField } from './policy-fields.ts';
+import { expressionCauses } from './request-rules.ts';
 
 const description =
   'CEL rules that validate objects before they are stored. A policy takes effect only through a binding.';
 
 const policyShape = objectShape(names.ValidatingAdmissionPolicy, description, {
   spec: describedObject('The validation rules and the requests that they apply to.', {
-    paramKind: optional(
-      atomic(
-        describedObject('The kind of the objects that expressions can access as `params`.', {
-          apiVersion: withDefault(text('The API group and version of the parameter objects.'), ''),
-          kind: withDefault(text('The kind of the parameter objects.'), ''),
-        }),
-      ),
-    ),
-    matchConstraints: optional(matchResourcesShape),
-    matchConditions: optional(matchConditionsShape),
-    variables: optional(
-      list(
-        atomicObject({
-          name: withDefault(
-            text('The name of the variable. Expressions access it as `variables.<name>`.'),
-            '',
-          ),
-          expression: withDefault(text('A CEL expression.'), ''),
-        }),
-        'Named values that expressions can share. A variable may refer to earlier variables.',
-        { mapKeys: ['name'] },
-      ),
-    ),
+    ...policyFields,
+    variables: variablesField({ mapKeys: ['name'] }),
     validations: optional(
       list(
         closedObject({
@@ -104,7 +65,6 @@ const policyShape = objectShape(names.ValidatingAdmissionPolicy, description, {
         'Annotations to add to the audit log entry of the request.',
       ),
     ),
-    failurePolicy: failurePolicyField,
   }),
   status: withDefault(
     closedObject({
@@ -141,49 +101,16 @@ export const validatingAdmissionPolicyKind = defineKind<ValidatingAdmissionPolic
       'The number of validations in the policy.',
       ({ spec }) => spec.validations?.length ?? 0,
     ),
-    textColumn('ParamKind', 'The kind of the parameter objects of the policy.', ({ spec: { paramKind } }) =>
-      paramKind ? `${paramKind.apiVersion}/${paramKind.kind}` : '<unset>',
-    ),
+    paramKindColumn,
     ageColumn,
   ],
   strategy: {
-    validate: ({ metadata, spec }) => policyCauses(metadata.name, spec),
+    validate: ({ metadata, spec }) => [...policyCauses(spec), ...validationCauses(metadata.name, spec)],
     validateStatus: ({ status }) => statusCauses(status, 'status'),
   },
 });
 
-/**
- * Returns the CEL variables that a policy's expressions may use. `known` limits how many entries of
- * `spec.variables` are included, counting from the first. By default, all are included.
- */
-export function policyTerms(
-  { paramKind, variables = [] }: PolicySpec,
-  known = variables.length,
-): CelCompileOptions {
-  const properties = Object.fromEntries(variables.slice(0, known).map(({ name }) => [name, {}]));
-  return {
-    ...conditionTerms,
-    variables: {
-      ...conditionTerms.variables,
-      ...(paramKind ? { params: 'dyn' } : {}),
-      namespaceObject: 'dyn',
-      variables: 'dyn',
-    },
-    schemas: { variables: { properties } },
-  };
-}
-
-function apiVersionProblem(apiVersion: string) {
-  const [version = '', group = '', ...rest] = apiVersion.split('/').reverse();
-  if (rest.length > 0) return 'must be a version, or a group and a version';
-  return letterFirstLabel(version) || (group !== '' && dnsSubdomain(group));
-}
-
 const fieldCauses = rules<PolicySpec>({
-  paramKind: {
-    'apiVersion!': apiVersionProblem,
-    'kind!': (kind: string) => letterFirstLabel(kind.toLowerCase()),
-  },
   'validations[]': { reason: among('Forbidden', 'Invalid', 'RequestEntityTooLarge') },
   auditAnnotations: [maxItems(20), unique('key'), { '[]': { valueExpression: maxLength(5 * 1024) } }],
 });
@@ -201,32 +128,12 @@ const statusCauses = rules<ValidatingAdmissionPolicy['status']>({
   },
 });
 
-function policyCauses(policy: string, spec: PolicySpec): Cause[] {
-  const { matchConstraints, matchConditions = [], variables = [], validations = [] } = spec;
-  const { auditAnnotations = [] } = spec;
-  const { result: _bool, ...free } = policyTerms(spec);
+function validationCauses(policy: string, spec: PolicySpec): Cause[] {
+  const { validations = [], auditAnnotations = [] } = spec;
+  const free = policyTerms(spec);
   const none = 'validations or auditAnnotations must contain at least one item';
   return [
     ...fieldCauses(spec, 'spec'),
-    ...(matchConstraints
-      ? matchCauses(matchConstraints, 'spec.matchConstraints')
-      : [requiredValue('spec.matchConstraints')]),
-    ...(matchConstraints && !matchConstraints.resourceRules?.length
-      ? [requiredValue('spec.matchConstraints.resourceRules')]
-      : []),
-    ...conditionCauses(matchConditions, 'spec.matchConditions', { ...policyTerms(spec, 0) }),
-    ...variables.flatMap(({ name, expression }, index) => {
-      const at = `spec.variables[${index}]`;
-      const { result, ...terms } = policyTerms(spec, index);
-      return [
-        ...(name === '' ? [requiredValue(`${at}.name`, 'name is not specified')] : []),
-        ...causeIf(
-          `${at}.name`,
-          name !== '' && !/^[A-Za-z_]\w*$/.test(name) && 'name is not a valid CEL identifier',
-        ),
-        ...expressionCauses(expression, `${at}.expression`, terms),
-      ];
-    }),
     ...(validations.length + auditAnnotations.length === 0
       ? [requiredValue('spec.validations', none), requiredValue('spec.auditAnnotations', none)]
       : []),
@@ -234,7 +141,7 @@ function policyCauses(policy: string, spec: PolicySpec): Cause[] {
       const at = `spec.validations[${index}]`;
       const { expression, message = '', messageExpression } = validation;
       return [
-        ...expressionCauses(expression, `${at}.expression`, policyTerms(spec)),
+        ...expressionCauses(expression, `${at}.expression`, { ...free, result: 'bool' }),
         ...(messageExpression === undefined
           ? []
           : expressionCauses(messageExpression, `${at}.messageExpression`, { ...free, result: 'string' })),

@@ -31,12 +31,15 @@ export interface CelLimits {
   maxSteps?: number;
   /** The real time from now after which the budget counts as exceeded. Unlimited by default. */
   maxMs?: number;
+  /** Whether only the steps that evaluations take count, and estimates do not. */
+  ignoresEstimates?: boolean;
 }
 
 /** The budget that the expressions of one validation or policy evaluation share. */
 export class CelBudget {
   readonly #maxSteps: number;
   readonly #deadlineMs: number;
+  readonly #ignoresEstimates: boolean;
   #expected = 0;
   #spent = 0;
   /** The number of spent steps at which the deadline is checked next. */
@@ -44,7 +47,12 @@ export class CelBudget {
   #isLate = false;
   #error: Error | undefined;
 
-  constructor({ maxSteps = maxCost, maxMs = Number.POSITIVE_INFINITY }: CelLimits = {}) {
+  constructor({
+    maxSteps = maxCost,
+    maxMs = Number.POSITIVE_INFINITY,
+    ignoresEstimates = false,
+  }: CelLimits = {}) {
+    this.#ignoresEstimates = ignoresEstimates;
     this.#maxSteps = maxSteps;
     this.#deadlineMs = systemClock.monotonicMs() + maxMs;
     this.#nextReading = Number.isFinite(maxMs) ? 0 : maxMs;
@@ -60,7 +68,7 @@ export class CelBudget {
 
   /** Adds the estimated cost of an expression. Throws if the budget is exceeded. */
   expect(steps: number): void {
-    this.#expected += steps;
+    if (!this.#ignoresEstimates) this.#expected += steps;
     this.spend(0);
   }
 
@@ -266,8 +274,16 @@ function shallowSize(value: unknown): number {
   return isMap(value) ? Object.keys(value).length : 0;
 }
 
+/** Charges for work on a whole value outside an expression, which takes `stepsPerMember` for each key and value. */
+export function chargeForValue(budget: CelBudget, value: unknown, stepsPerMember: number): void {
+  const before = budget.spent;
+  const size = deepSize(value, { budget, sizes: new WeakMap() });
+  // `deepSize` has spent one step for each member.
+  budget.spend(size + (budget.spent - before) * stepsPerMember);
+}
+
 /** Returns the steps that it takes to read a whole value. A list that it contains twice counts twice. */
-function deepSize(value: unknown, run: Run): number {
+function deepSize(value: unknown, run: Pick<Run, 'budget' | 'sizes'>): number {
   if (value instanceof Optional) return value.hasValue() ? deepSize(value.value(), run) : 0;
   if (!Array.isArray(value) && !isMap(value)) return shallowSize(value);
   const known = run.sizes.get(value);

@@ -10,6 +10,7 @@ import { CelBudget, meter } from './cel-budget.ts';
 import { loopNames } from './cel-comprehensions.ts';
 import { type CelNode, type CelType, evaluatorOf, isCelNode } from './cel-extension.ts';
 import { boundedJoin, maxResultLength, registerLibraries } from './cel-libraries.ts';
+import { registerPatchTypes, requirePatchType, withInitializersAsCalls } from './cel-patch-types.ts';
 import { linearMatch } from './cel-regex.ts';
 import { parseCel } from './cel-syntax.ts';
 import { celName } from './cel-values.ts';
@@ -47,8 +48,11 @@ export interface CelCompileOptions {
   variables: Readonly<Record<string, VariableType>>;
   /** The schemas of the CEL variables, by variable name. Only variables with known fields have a schema. */
   schemas?: Readonly<Record<string, CustomSchema>>;
-  /** The required result type. If unset, any type is accepted. */
-  result?: 'bool' | 'string';
+  /**
+   * The required result type. If unset, any type is accepted. Only an expression that computes a patch may use the
+   * types of cel-patch-types.ts.
+   */
+  result?: 'bool' | 'string' | 'Object' | 'list<JSONPatch>';
   /** Whether the result may be null instead. */
   allowsNull?: boolean;
   /** Registers further functions. `costOf` does not know their cost. */
@@ -76,13 +80,16 @@ export function compileCel(
   const environment = base().clone();
   if (Object.values(variables).includes('Authorizer')) authorizerLibrary(environment);
   for (const [name, type] of Object.entries(variables)) environment.registerVariable(name, type);
+  const isPatch = result === 'Object' || result === 'list<JSONPatch>';
+  if (isPatch) registerPatchTypes(environment);
   extend?.(environment);
   limitTypeNesting(environment);
-  const program = parseCel(environment, expression);
+  const program = parseCel(environment, isPatch ? withInitializersAsCalls(expression) : expression);
   const shape = readShape(program.ast, schemas);
   const checked = program.check();
   if (!checked.valid) throw checked.error ?? new Error('does not compile');
-  if (result !== undefined && ![result, 'dyn', allowsNull && 'null'].includes(checked.type))
+  if (isPatch) requirePatchType(program.ast, result, checked.type);
+  else if (result !== undefined && ![result, 'dyn', allowsNull && 'null'].includes(checked.type))
     throw new Error(`must evaluate to ${result}, not ${checked.type}`);
   const metered = meter(environment, program.ast);
   return {

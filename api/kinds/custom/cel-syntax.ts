@@ -73,7 +73,7 @@ function selectionIn({ args }: CelNode): [argument: Place, owner: Place] {
 
 const marker = '__optional_element__';
 /** A comment, a string literal, a word, or any other visible character. */
-const token =
+export const celToken =
   /\/\/.*|"""(?:\\.|[^\\])*?"""|'''(?:\\.|[^\\])*?'''|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\w+|\S/g;
 
 /**
@@ -82,7 +82,7 @@ const token =
  */
 function withMarkedElements(expression: string): string {
   let [beforeLast, last] = ['', ''];
-  return expression.replace(token, (text) => {
+  return expression.replace(celToken, (text) => {
     if (text.startsWith('//')) return text;
     const followsOperand = beforeLast !== 'in' && /[\w"')\]}]$/.test(beforeLast);
     const startsElement = last === ',' || last === '{' || (last === '[' && !followsOperand);

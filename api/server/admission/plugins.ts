@@ -44,6 +44,8 @@ import { admitPod, defaultServiceAccount } from './pod-defaults.ts';
 import { admitPodOnlyFields } from './pod-only-fields.ts';
 import { admitNamespacePolicy, admitSecurity } from './pod-security.ts';
 import { admitPodTemplate } from './pod-templates.ts';
+import { admitPolicyChanges } from './policy-changes.ts';
+import { admitParamKind, admitParamRef } from './policy-parameters.ts';
 import { admitPreviewEndpoints, withholdParentValues } from './previews.ts';
 import { admitPriority } from './priority-use.ts';
 import { admitQueueDeletion, admitQueueParent } from './queue-parent.ts';
@@ -131,6 +133,7 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitTenantLimits, subresources: main },
   { run: admitOwners, subresources: main },
   { run: recordSubmitter, kinds: submittedKinds },
+  { run: admitPolicyChanges, kinds: [...withTemplate, names.Reservation], subresources: main },
   { run: admitWorkflowTemplate, kinds: [names.WorkflowTemplate], subresources: main },
   // `admitWorkflow` copies the WorkflowTemplates into the Workflow. It comes first, as the checks below read them.
   { run: admitWorkflow, kinds: [Workflow], verb: 'create', subresources: main },
@@ -155,6 +158,11 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: preserveNamespaceFinalizer, kinds: [Namespace] },
   { run: warnOfDataLoss, kinds: [names.CustomResourceDefinition], verb: 'update' },
   { run: admitGrants, kinds: [isRbac] },
+  { run: admitParamKind, kinds: [names.MutatingAdmissionPolicy, names.ValidatingAdmissionPolicy] },
+  {
+    run: admitParamRef,
+    kinds: [names.MutatingAdmissionPolicyBinding, names.ValidatingAdmissionPolicyBinding],
+  },
   { run: admitQueue, kinds: [Task], subresources: ['ephemeralcontainers'] },
   { run: admitNamespacePolicy, kinds: [Namespace], subresources: main },
   { run: admitHostAccess, kinds: [Job] },

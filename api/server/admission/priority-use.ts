@@ -64,6 +64,19 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
   }
 }
 
+/** Throws ApiError Forbidden if the object names a class that `before` does not, and that the user may not use. */
+export function admitAddedClasses(call: Call, object: AnyObject, before: AnyObject): void {
+  const kind = kindId(call.served.kind);
+  const known = new Set(usesOf(kind, before).map(({ className }) => className));
+  for (const use of usesOf(kind, object)) {
+    const { className } = use;
+    if (className === undefined || known.has(className)) continue;
+    const isGuarded = call.backend.cache.kind(names.PriorityClass).get(className)?.fact(isGuardedClass);
+    if (isGuarded !== false && !mayUse(call, className))
+      throw forbiddenError(call, object, { ...use, exists: isGuarded !== undefined });
+  }
+}
+
 const textOf = ({ className, content }: ClassUse): string => sortedJson([className, content()]);
 
 /** Returns the class that tasks get if their spec names none, unless everyone may use that class anyway. */

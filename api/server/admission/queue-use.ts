@@ -64,6 +64,22 @@ export function admitQueue(call: Call, object: AnyObject, old?: AnyObject): void
   }
 }
 
+/** Throws ApiError Forbidden or Invalid if the object names a queue that `before` does not, without the permission. */
+export function admitAddedQueues(call: Call, object: AnyObject, before: AnyObject): void {
+  const kind = kindId(call.served.kind);
+  if (kind === kindId(names.Task)) refuseLabel(call, object, before);
+  const known = new Set([
+    namespaceQueue(call, object),
+    ...jobSpecsOf(kind, before).map(({ spec }) => spec.queue),
+  ]);
+  for (const {
+    spec: { queue },
+    path,
+  } of jobSpecsOf(kind, object))
+    if (queue !== undefined && !known.has(queue) && !mayUse(call, object, queue))
+      throw forbiddenError(call, object, { queue, field: `${path}.queue` });
+}
+
 /** Returns a text for each template of the job, which identifies its code and its queue. */
 function usesOf(spec: Job['spec']): string[] {
   return templatesOf(spec).map(({ template }) => sortedJson([spec.queue, codeOf(spec, template)]));

@@ -66,7 +66,8 @@ function emptyMember({ properties = {}, additionalProperties }: JsonSchema, name
   return !isNamed && isJsonObject(additionalProperties) ? additionalProperties['default'] : undefined;
 }
 
-function unmergeable(schema: JsonSchema, value: unknown, path: string): string | undefined {
+/** Returns the path and the problem of the first list that repeats a key. */
+export function unmergeable(schema: JsonSchema, value: unknown, path: string): string | undefined {
   const known = branchFor(schema, value);
   if (Array.isArray(value)) {
     const problem = shapeOf(known, value) === 'leaf' ? undefined : itemProblem(known, value);

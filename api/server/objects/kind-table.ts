@@ -78,9 +78,22 @@ function allVersions(kind: AnyKind): AnyKind[] {
     ...earlierVersions.map((version) => {
       const apiVersion = { ...properties.apiVersion, enum: [apiVersionOf({ group, version })] };
       const own = { ...schema, properties: { ...properties, apiVersion } };
-      return { ...kind, version, schema: own };
+      // A kind that behaves as a custom one is converted by its `storageVersion`.
+      const view = kind.storageVersion === undefined ? versionView(kind, version) : {};
+      return { ...kind, version, schema: own, ...view };
     }),
   ];
+}
+
+function versionView(stored: AnyKind, version: string): Pick<AnyKind, 'view' | 'viewOf'> {
+  const { group, plural } = stored;
+  return {
+    viewOf: { group, plural },
+    view: {
+      show: (object) => ({ ...object, apiVersion: apiVersionOf({ group, version }) }),
+      store: (object) => ({ ...object, apiVersion: apiVersionOf(stored) }),
+    },
+  };
 }
 
 function pathKey(group: string, version: string, name: string): string {

@@ -38,9 +38,12 @@ interface Transfer {
 export class OperationFailure extends Error {
   readonly index: number;
   readonly operation: Operation;
+  /** Whether a `test` operation has found another value or a missing field, as opposed to an invalid path. */
+  readonly isFailedTest: boolean;
 
-  constructor(problem: string, index: number, operation: Operation) {
-    super(problem);
+  constructor(problem: Error, index: number, operation: Operation) {
+    super(problem.message);
+    this.isFailedTest = problem instanceof FailedTest;
     this.index = index;
     this.operation = operation;
   }
@@ -56,7 +59,7 @@ export function applyOperations(root: object, operations: readonly Operation[]):
     try {
       patching.apply(operation);
     } catch (error) {
-      if (error instanceof InapplicableOperation) throw new OperationFailure(error.message, index, operation);
+      if (error instanceof InapplicableOperation) throw new OperationFailure(error, index, operation);
       throw error;
     }
   }
@@ -115,6 +118,7 @@ export function pointerSegments(pointer: string): string[] {
 
 /** Thrown when a patch operation cannot be applied to the document. */
 class InapplicableOperation extends Error {}
+class FailedTest extends InapplicableOperation {}
 
 type Container = JsonObject | unknown[];
 
@@ -143,8 +147,11 @@ class Patching {
   }
 
   #test(path: string, expected: unknown): void {
-    if (!isEqual(this.#valueAt(path, noPath), expected))
-      throw new InapplicableOperation('the current value does not match the test value');
+    const { owner, name } = this.#placeOf(path);
+    if (!has(owner, name))
+      throw Array.isArray(owner) ? new InapplicableOperation(noPath) : new FailedTest(noPath);
+    if (!isEqual((owner as JsonObject)[name], expected))
+      throw new FailedTest('the current value does not match the test value');
   }
 
   #add(path: string, value: unknown): void {

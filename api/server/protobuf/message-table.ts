@@ -12,6 +12,8 @@ export const protobufPrefix = Buffer.from('k8s\0');
 
 export const schema = readMessages(protobufMessages + kindMessages + definitionMessages + responseMessages);
 
+const mutatingPolicyKinds = ['MutatingAdmissionPolicy', 'MutatingAdmissionPolicyBinding'];
+
 /** The kinds that have a protobuf message, by apiVersion. */
 export const rootKinds: Readonly<Record<string, readonly string[]>> = {
   v1: [
@@ -71,7 +73,10 @@ export const rootKinds: Readonly<Record<string, readonly string[]>> = {
     'ValidatingWebhookConfiguration',
     'ValidatingAdmissionPolicy',
     'ValidatingAdmissionPolicyBinding',
+    ...mutatingPolicyKinds,
   ],
+  'admissionregistration.k8s.io/v1beta1': mutatingPolicyKinds,
+  'admissionregistration.k8s.io/v1alpha1': mutatingPolicyKinds,
   'authentication.k8s.io/v1': ['TokenRequest', 'TokenReview', 'SelfSubjectReview'],
   'authorization.k8s.io/v1': [
     'SelfSubjectAccessReview',

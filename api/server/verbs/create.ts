@@ -43,11 +43,11 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   keepHiddenState(call, draft);
   const preparing = admitAt('prepare', call, { object: draft });
   if (preparing) await preparing;
-  const generated = !draft.metadata.name && !!draft.metadata.generateName;
   const review = reviewOf(call, 'CREATE', { name: draft.metadata.name });
   const { wanted, ...tracking } = review
     ? await changedBy(review, call, { draft, track })
     : { wanted: draft, track };
+  const generated = !wanted.metadata.name && !!wanted.metadata.generateName;
   for (let attempt = 1; ; attempt++) {
     // Queue for the tenant's share of the event loop again, because waiting for the cache or a webhook gave it up.
     const { backend, user, path, request } = call;
@@ -92,7 +92,7 @@ function keepingAdmitted(
 }
 
 /**
- * Runs the mutating admission webhooks on a new object. Their output is untrusted, so it is checked and
+ * Runs the mutating policies and webhooks on a new object. Their output is untrusted, so it is checked and
  * pruned in the same way as a client's request body. Also returns the `track` function for the changed object.
  */
 async function changedBy(

@@ -4,6 +4,7 @@
  */
 import { names } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
+import { Denial } from '../admission/reviews/webhook-response.ts';
 import type { Call } from '../call.ts';
 import { qualified } from '../objects/object-lifecycle.ts';
 
@@ -12,7 +13,8 @@ export async function withPodErrors<T>(call: Call, handle: (call: Call) => Promi
     return await handle(call);
   } catch (error) {
     const isOurs = hasReason(error, 'BadRequest', 'Conflict', 'NotFound', 'ServiceUnavailable');
-    throw isOurs ? aboutPod(error as ApiError, call) : error;
+    // A denial by a webhook or a policy has its own status code and words.
+    throw isOurs && !(error instanceof Denial) ? aboutPod(error as ApiError, call) : error;
   }
 }
 

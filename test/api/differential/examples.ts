@@ -3,6 +3,7 @@
  * combinations of fields that Kubernetes accepts. The generator starts from these, so that about half of its
  * objects are valid and the others have a single fault.
  */
+import { apply, patch } from './mutation-cases.ts';
 import type { Json } from './servers.ts';
 
 const labels = { app: 'web' };
@@ -73,6 +74,16 @@ export function smallestObjects({ namespace, signingRequest }: Surroundings): Re
       { spec: { matchConstraints: { resourceRules: [operations] }, validations: [{ expression: 'true' }] } },
     ],
     ValidatingAdmissionPolicyBinding: [{ spec: { policyName: 'main', validationActions: ['Deny'] } }],
+    MutatingAdmissionPolicy: [apply('Object{}'), patch('[JSONPatch{op: "remove", path: "/spec"}]')].map(
+      (one) => ({
+        spec: {
+          matchConstraints: { resourceRules: [operations] },
+          mutations: [one],
+          reinvocationPolicy: 'Never',
+        },
+      }),
+    ),
+    MutatingAdmissionPolicyBinding: [{ spec: { policyName: 'main' } }],
     CustomResourceDefinition: [
       {
         metadata: { name: 'widgets.example.com' },
@@ -283,6 +294,9 @@ export const usualTexts: [RegExp, string[]][] = [
   ],
   [/\.(host|hosts|externalName|searches)$/, ['web.example.com', '*.example.com']],
   [/\.image$|\.reference$/, ['app:1', 'app', 'app:latest']],
+  [/^ApplyConfiguration\.expression/, ['Object{}', 'Object{spec: Object.spec{size: 1}}', 'true']],
+  [/^JSONPatch\.expression/, ['[JSONPatch{op: "remove", path: "/spec"}]', 'Object{}']],
+  [/^Mutation\.patchType/, ['ApplyConfiguration', 'JSONPatch']],
   [/\.(expression|rule)$/, ['true', 'object.metadata.name == "main"', '1 +']],
   [/\.(messageExpression|valueExpression)$/, ['"text"', 'true']],
   [/\.schedule$/, ['*/5 * * * *', '@daily', 'TZ=UTC 0 0 * * *', '0 0 30 2 *']],

@@ -110,6 +110,8 @@ export async function startKubernetes(keys: TestAuthority): Promise<Server> {
     '--client-ca-file=ca.crt',
     '--authorization-mode=Node,RBAC',
     '--allow-privileged',
+    '--feature-gates=MutatingAdmissionPolicy=true',
+    '--runtime-config=admissionregistration.k8s.io/v1beta1=true,admissionregistration.k8s.io/v1alpha1=true',
     '--service-account-issuer=https://kubernetes.default.svc.cluster.local',
     '--service-account-key-file=serving.crt',
     '--service-account-signing-key-file=serving.key',

@@ -235,6 +235,49 @@ describe.concurrent('a cluster', () => {
     expect(await team.list<Task>('tasks')).toMatchObject([{ spec: { nodeName: 'n2' } }]);
   });
 
+  it("applies a mutating policy from kubectl to a Deployment's running pods", async () => {
+    const team = await TestNamespace.create(cluster, 'mutated');
+    const expression = `Object{spec: Object.spec{containers: object.spec.containers.map(c, Object.spec.containers{
+      name: c.name, env: [Object.spec.containers.env{name: "REGION", value: params.data.region}]})}}`;
+    const rule = { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] };
+    const policy = team.file(
+      manifest('admissionregistration.k8s.io/v1', 'MutatingAdmissionPolicy', 'region', {
+        spec: {
+          paramKind: { apiVersion: 'v1', kind: 'ConfigMap' },
+          matchConstraints: { resourceRules: [rule] },
+          reinvocationPolicy: 'IfNeeded',
+          mutations: [{ patchType: 'ApplyConfiguration', applyConfiguration: { expression } }],
+        },
+      }),
+      manifest('admissionregistration.k8s.io/v1beta1', 'MutatingAdmissionPolicyBinding', 'region', {
+        spec: {
+          policyName: 'region',
+          paramRef: { name: 'place', parameterNotFoundAction: 'Deny' },
+          matchResources: {
+            namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': team.name } },
+          },
+        },
+      }),
+    );
+    await team.apply(manifest('v1', 'ConfigMap', 'place', { data: { region: 'north' } }));
+    expect(await cluster.kubectl('apply', '-f', policy)).toMatchObject({ exitCode: 0, stderr: '' });
+    await team.apply(sleepingDeployment('web', 'busybox'));
+    await team.waitFor('deployment/web', 'jsonpath={.status.availableReplicas}=1');
+    const printed = await cluster.kubectl(
+      'exec',
+      '-n',
+      team.name,
+      'deployment/web',
+      '--',
+      'sh',
+      '-c',
+      'echo $REGION',
+    );
+    expect(printed.stdout.trim()).toBe('north');
+    expect(await cluster.kubectl('delete', '-f', policy)).toMatchObject({ exitCode: 0 });
+    await team.output('delete', 'deployment/web');
+  });
+
   it('calls a task as an admission webhook and as an extension API server', async () => {
     const team = await TestNamespace.create(cluster, 'extensions');
     const { ca, tls } = await privateCa(['server.extensions.svc']);

@@ -2,17 +2,15 @@
  * Resolves the parameter objects of an admission policy binding. The policy is evaluated once for each
  * parameter object. The policy's expressions access that object through the `params` variable.
  */
-import type { ValidatingAdmissionPolicy } from '../../../kinds/admission/validating-admission-policy.ts';
-import type { ParamRef } from '../../../kinds/admission/validating-admission-policy-binding.ts';
+import type { ParamRef } from '../../../kinds/admission/binding-fields.ts';
+import type { PolicySpec } from '../../../kinds/admission/policy-fields.ts';
 import { matchesLabels, requirementsOf } from '../../../meta/label-selector.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import type { CachedObject } from '../../objects/cached-object.ts';
 import { policyParentOf } from '../previews.ts';
 import type { Subject } from './subject.ts';
 
-type ParamKind = ValidatingAdmissionPolicy['spec']['paramKind'];
-
-export type Params = readonly (AnyObject | null)[];
+type Params = readonly (AnyObject | null)[];
 
 interface Misconfiguration {
   problem: string;
@@ -21,12 +19,12 @@ interface Misconfiguration {
 }
 
 /**
- * Returns the parameter objects of a ValidatingAdmissionPolicyBinding. Returns the problem if required
+ * Returns the parameter objects of a policy's binding. Returns the problem if required
  * parameters cannot be found. For a policy without parameters, returns `[null]`, so that the policy is
  * evaluated once.
  */
 export async function paramsOf(
-  paramKind: ParamKind,
+  paramKind: PolicySpec['paramKind'],
   ref: ParamRef | undefined,
   { call, namespace: own }: Subject,
 ): Promise<Params | Misconfiguration> {

@@ -1,5 +1,5 @@
 /**
- * Dynamic admission control: runs the configured admission webhooks and ValidatingAdmissionPolicies before a
+ * Dynamic admission control: runs the configured admission webhooks and policies before a
  * request is persisted. Most requests match none of them and skip this step entirely.
  */
 import type { Operation } from '../../../kinds/admission/request-rules.ts';
@@ -8,12 +8,15 @@ import type { AnyObject } from '../../../meta/object-meta.ts';
 import type { Call } from '../../call.ts';
 import { writeParameters } from '../../http/parameters.ts';
 import { componentNames, nodeNameOf } from '../../user.ts';
-import { type BoundPolicy, checkPolicies, policiesFor } from './policies.ts';
+import { type BoundMutatingPolicy, MutatingPolicies, mutatingPoliciesFor } from './mutating-policies.ts';
+import { Reinvocation } from './reinvocation.ts';
 import { matchesRequest } from './request-match.ts';
 import { formsOf, type GroupVersionKind, namespaceOf, type Objects, type Subject } from './subject.ts';
+import { type BoundPolicy, checkPolicies, validatingPoliciesFor } from './validating-policies.ts';
 import { type Hook, hooksIn, runMutatingWebhooks, runValidatingWebhooks } from './webhooks.ts';
 
 interface MatchedAdmitters {
+  mutating: readonly BoundMutatingPolicy[];
   changing: readonly Hook[];
   policies: readonly BoundPolicy[];
   checking: readonly Hook[];
@@ -28,12 +31,12 @@ export class Review {
     this.#concerned = concerned;
   }
 
-  /** Runs the mutating webhooks and returns the resulting object, which has not been validated yet. */
+  /** Runs the mutating policies and webhooks, and returns the resulting object, which has not been validated yet. */
   async change(object: AnyObject, old?: AnyObject): Promise<AnyObject> {
-    return (await runMutatingWebhooks(this.#concerned.changing, this.#subject, { object, old })) ?? object;
+    return (await this.#change({ object, old })) ?? object;
   }
 
-  /** Runs the policies and validating webhooks. Throws an ApiError if any of them denies the request. */
+  /** Runs the validating policies and webhooks. Throws an ApiError if any of them denies the request. */
   async check(object: AnyObject, old?: AnyObject): Promise<void> {
     await this.#check({ object, old });
   }
@@ -43,8 +46,34 @@ export class Review {
    * applies to deletions, and to subresource requests whose body is not stored, such as an Eviction.
    */
   async checkFixed(objects: Objects): Promise<void> {
-    await runMutatingWebhooks(this.#concerned.changing, this.#subject, objects);
+    await this.#change(objects);
     await this.#check(objects);
+  }
+
+  /** Policies run before webhooks. A second round runs those that ask for it, if the object has changed since. */
+  async #change({ object: given, old }: Objects): Promise<AnyObject | undefined> {
+    const { mutating, changing } = this.#concerned;
+    const { call } = this.#subject;
+    const policies = new MutatingPolicies(mutating, this.#subject, old);
+    const reinvocation = new Reinvocation<Hook>();
+    let object = given;
+    call.beforePolicies = undefined;
+    for (const round of [0, 1]) {
+      const hasPolicies = round === 0 ? mutating.length > 0 : policies.reinvocation.isNeeded;
+      const mutated = object && hasPolicies ? await policies.run(object, round) : object;
+      if (mutated !== object) {
+        call.beforePolicies = given;
+        reinvocation.noteChange();
+      }
+      object = await runMutatingWebhooks(changing, this.#subject, {
+        object: mutated,
+        old,
+        round,
+        reinvocation,
+      });
+      if (object !== mutated) policies.reinvocation.noteChange();
+    }
+    return object;
   }
 
   async #check(objects: Objects): Promise<void> {
@@ -81,7 +110,9 @@ export function reviewOf(
   const { cache } = call.backend;
   const changing = cache.kind(names.MutatingWebhookConfiguration).fact(hooksIn);
   const checking = cache.kind(names.ValidatingWebhookConfiguration).fact(hooksIn);
-  const bindings = cache.kind(names.ValidatingAdmissionPolicyBinding).size;
+  const bindings =
+    cache.kind(names.ValidatingAdmissionPolicyBinding).size +
+    cache.kind(names.MutatingAdmissionPolicyBinding).size;
   if (changing.length + checking.length + bindings === 0 || isExempt(call)) return undefined;
   const { dryRun } = writeParameters(call.query);
   const kind = optionKinds[operation];
@@ -97,8 +128,9 @@ export function reviewOf(
     options: kind === undefined ? null : { kind, apiVersion: 'meta.k8s.io/v1', ...dry },
   };
   const concerned: MatchedAdmitters = {
+    mutating: mutatingPoliciesFor(subject),
     changing: changing.filter(({ webhook }) => matchesRequest(webhook, subject)),
-    policies: policiesFor(cache, subject),
+    policies: validatingPoliciesFor(subject),
     checking: checking.filter(({ webhook }) => matchesRequest(webhook, subject)),
   };
   return Object.values(concerned).some((each) => each.length > 0)

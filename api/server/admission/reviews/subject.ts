@@ -15,6 +15,7 @@ import { kindId } from '../../objects/keys.ts';
 import type { ServedKind } from '../../objects/kind-table.ts';
 import { validateObject } from '../../objects/object-validation.ts';
 import { scaleKind, scaleOf } from '../../objects/scale-object.ts';
+import { dropUnsetFields, withoutFormChanges } from '../../protobuf/normal-form.ts';
 
 export interface GroupVersionKind {
   group: string;
@@ -37,6 +38,8 @@ export interface Objects {
 export interface Form {
   kind: GroupVersionKind;
   resource: GroupVersionResource;
+  /** The served kind of the objects that `show` returns. Unset for a Scale, an Eviction and the like. */
+  served?: ServedKind;
   /**
    * Converts the old and new versions of a custom resource to the API version that the admission webhook
    * expects, by calling the CRD's conversion webhook. Call this first: the `show` method below, which
@@ -82,9 +85,19 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
     if (part) return { resource, kind: partKind(part, kind, other), ...identityForm };
     if (call.path.subresource === 'scale') return { resource, kind: scaleKind, ...scaleForm(kind) };
     const form = kind.conversion ? convertedForm(call, other) : viewForm(call, served);
-    return { resource, kind: { group, version, kind: other.kind }, ...form };
+    return { resource, kind: { group, version, kind: other.kind }, served, ...form };
   };
   return [formOf(call.served), ...others.map(formOf)];
+}
+
+/** Converts an object that admission has changed in its normal form back to the form of `original`. Modifies `changed`. */
+export function takeChanges(
+  form: Form,
+  changed: AnyObject,
+  original: AnyObject,
+): AnyObject | Promise<AnyObject> {
+  dropUnsetFields(changed);
+  return form.take(withoutFormChanges(changed, form.show(original)), original);
 }
 
 const identityForm: Pick<Form, 'show' | 'take'> = { show: (object) => object, take: (changed) => changed };

@@ -111,8 +111,14 @@ function invalid(webhook: Webhook, why: string): CallFailure {
   return new CallFailure(webhook, `received invalid webhook response: ${why}`);
 }
 
-/** A webhook's denial of a request, with the status code and reason that the webhook supplied. */
-class Denial extends ApiError {
+export function internalError(message: string): ApiError {
+  return new ApiError('InternalError', `Internal error occurred: ${message}`, {
+    causes: [{ field: '', message }],
+  });
+}
+
+/** A denial of a request with its own status code and reason, such as those that a webhook supplied. */
+export class Denial extends ApiError {
   readonly #given: Status;
 
   constructor(given: Status) {

@@ -1,6 +1,6 @@
 /**
  * Calls admission webhooks. Mutating webhooks run sequentially, ordered by configuration name. A webhook with
- * `reinvocationPolicy: IfNeeded` runs a second time if a later webhook changed the object. Validating
+ * `reinvocationPolicy: IfNeeded` runs a second time if a later webhook or policy changed the object. Validating
  * webhooks then run in parallel.
  */
 
@@ -12,18 +12,18 @@ import type {
 } from '../../../kinds/admission/mutating-webhook-configuration.ts';
 import { conditionTerms } from '../../../kinds/admission/request-rules.ts';
 import type { Webhook } from '../../../kinds/admission/webhook.ts';
-import { ApiError } from '../../../meta/api-error.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import { forbidden } from '../../access/authorize.ts';
 import type { CachedObject } from '../../objects/cached-object.ts';
 import { applyOperations } from '../../patch/json-patch.ts';
-import { dropUnsetFields, withoutFormChanges } from '../../protobuf/normal-form.ts';
 import { type AdmissionRequest, admissionRequest } from './admission-request.ts';
 import { variablesOf } from './cel-variables.ts';
+import type { Reinvocation } from './reinvocation.ts';
 import { type Condition, compiled, conditionsHold, matchingForm } from './request-match.ts';
-import type { Form, Objects, Subject } from './subject.ts';
+import { type Form, type Objects, type Subject, takeChanges } from './subject.ts';
 import {
   CallFailure,
+  internalError,
   readWebhookResponse,
   reviewVersionOf,
   type WebhookResponse,
@@ -53,37 +53,30 @@ function hooksOf(object: AnyObject): Hook[] {
 }
 
 /**
- * Runs the mutating webhooks and returns the mutated object. Throws an ApiError if a webhook denies the
- * request, or if its call fails and its failurePolicy is Fail.
+ * Runs one round of the mutating webhooks. Returns the given object itself if none changes it. Throws an ApiError if a
+ * webhook denies the request, or if its call fails and its failurePolicy is Fail.
  */
 export async function runMutatingWebhooks(
   hooks: readonly Hook[],
   subject: Subject,
-  objects: Objects,
+  { object, old, round, reinvocation }: Objects & { round: number; reinvocation: Reinvocation<Hook> },
 ): Promise<AnyObject | undefined> {
-  let { object } = objects;
-  let again = new Set<Hook>();
-  const reinvocable = new Set<Hook>();
-  for (const round of [0, 1]) {
-    const now = round === 0 ? hooks : hooks.filter((hook) => again.has(hook));
-    again = new Set();
-    for (const [index, hook] of now.entries()) {
-      const changed = await runMutatingWebhook(hook, subject, { ...objects, object });
-      if (!changed) continue;
-      const isChanged = changed !== 'unchanged';
-      const note = JSON.stringify({
-        configuration: hook.configuration,
-        webhook: hook.webhook.name,
-        mutated: isChanged,
-      });
-      subject.call.audit.annotations[`mutation.webhook.admission.k8s.io/round_${round}_index_${index}`] =
-        note;
-      if (isChanged) {
-        object = changed;
-        again = new Set(reinvocable);
-      }
-      if (hook.webhook.reinvocationPolicy === 'IfNeeded') reinvocable.add(hook);
+  for (const [index, hook] of hooks.entries()) {
+    if (round > 0 && !reinvocation.isDue(hook)) continue;
+    const changed = await runMutatingWebhook(hook, subject, { object, old });
+    if (!changed) continue;
+    const isChanged = changed !== 'unchanged';
+    const note = JSON.stringify({
+      configuration: hook.configuration,
+      webhook: hook.webhook.name,
+      mutated: isChanged,
+    });
+    subject.call.audit.annotations[`mutation.webhook.admission.k8s.io/round_${round}_index_${index}`] = note;
+    if (isChanged) {
+      object = changed;
+      reinvocation.noteChange();
     }
+    if (hook.webhook.reinvocationPolicy === 'IfNeeded') reinvocation.add(hook);
   }
   return object;
 }
@@ -103,24 +96,17 @@ async function runMutatingWebhook(
   if (!response.patch?.length) return 'unchanged';
   const { object } = objects;
   if (!object || !request.object || subject.isFixed)
-    throw internal(
+    throw internalError(
       `admission webhook ${JSON.stringify(hook.webhook.name)} attempted to modify the object, which is not supported for this operation`,
     );
   const changed = copyJson(request.object) as AnyObject;
   try {
     applyOperations(changed, response.patch);
   } catch (error) {
-    throw internal(messageOf(error));
+    throw internalError(messageOf(error));
   }
   if (sameJson(changed, request.object)) return 'unchanged';
-  dropUnsetFields(changed);
-  return form.take(withoutFormChanges(changed, form.show(object)), object);
-}
-
-function internal(message: string): ApiError {
-  return new ApiError('InternalError', `Internal error occurred: ${message}`, {
-    causes: [{ field: '', message }],
-  });
+  return takeChanges(form, changed, object);
 }
 
 /**

@@ -331,6 +331,36 @@ const mutable = [
   'CronJob of batch/v1',
 ];
 
+/** An administrator's policy adds the demand to each new task, as one that reads a tenant's labels could. */
+async function addByPolicy({ namespace, demand }: Cell, resource: string): Promise<void> {
+  const setting = (path: string, fields: object = {}): string[] =>
+    Object.entries(fields).map(([name, value]) => {
+      const change = value === undefined ? 'op: "remove"' : `op: "add", value: ${JSON.stringify(value)}`;
+      return `JSONPatch{${change}, path: "${path}/" + jsonpatch.escapeKey("${name}")}`;
+    });
+  const { labels = {}, annotations = {} } = demand;
+  const merged = `Object{metadata: ${JSON.stringify({ labels, annotations })}}`;
+  const operations = [...setting('/spec', demand.task), ...setting('/spec/containers/0', demand.container)];
+  const rule = { apiGroups: ['*'], apiVersions: ['*'], operations: ['CREATE'], resources: [resource] };
+  const admission = '/apis/admissionregistration.k8s.io/v1';
+  const metadata = { name: namespace };
+  await post(cluster.client, `${admission}/mutatingadmissionpolicies`, {
+    metadata,
+    spec: {
+      matchConstraints: { resourceRules: [rule], namespaceSelector: { matchLabels: { cell: namespace } } },
+      reinvocationPolicy: 'Never',
+      mutations: [
+        { patchType: 'ApplyConfiguration', applyConfiguration: { expression: merged } },
+        { patchType: 'JSONPatch', jsonPatch: { expression: `[${operations.join()}]` } },
+      ],
+    },
+  });
+  await post(cluster.client, `${admission}/mutatingadmissionpolicybindings`, {
+    metadata,
+    spec: { policyName: namespace },
+  });
+}
+
 const paths: Path[] = [
   ...Object.values(makers)
     .filter(({ kind }) => kind !== 'WorkflowTemplate')
@@ -368,6 +398,16 @@ const paths: Path[] = [
         ]);
       },
     }),
+  ),
+  ...[Pod, Job, Deployment].flatMap((maker) =>
+    ['pods', 'tasks'].map(
+      (resource): Path => ({
+        name: `have a policy for ${resource} add it to a ${maker.kind}`,
+        prepare: (cell) => addByPolicy(cell, resource),
+        request: ({ namespace }) => create(maker, { namespace, demand: {} }),
+        applies: ({ demand }) => !demand.job,
+      }),
+    ),
   ),
   {
     name: 'keep an earlier template of a Job',

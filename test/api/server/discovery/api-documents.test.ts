@@ -242,6 +242,8 @@ describe('OpenAPI', () => {
       'apis/rbac.authorization.k8s.io/v1',
       'apis/apiextensions.k8s.io/v1',
       'apis/admissionregistration.k8s.io/v1',
+      'apis/admissionregistration.k8s.io/v1beta1',
+      'apis/admissionregistration.k8s.io/v1alpha1',
       'apis/apiregistration.k8s.io/v1',
       'apis/metrics.k8s.io/v1beta1',
       'apis/authentication.k8s.io/v1',

@@ -98,7 +98,10 @@ function differences(types: Map<string, GoType>): { found: string[]; compared: S
     for (const kind of kinds)
       compareMessage(
         messageNameOf(apiVersion, kind)!,
-        types.get(`${packageOf(apiVersion)}.${kind}`) ?? types.get(`${meta}.${kind}`)!,
+        types.get(`${packageOf(apiVersion)}.${kind}`) ??
+          // A kind that became stable after this version of Kubernetes has the fields of its beta.
+          types.get(`${packageOf(apiVersion)}beta1.${kind}`) ??
+          types.get(`${meta}.${kind}`)!,
       );
   return { found, compared };
 }
