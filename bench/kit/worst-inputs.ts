@@ -166,6 +166,28 @@ const doubling = (): object[] =>
     value: index === 0 ? 'x' : `$(V${index - 1})$(V${index - 1})`,
   }));
 
+/** A policy that loops over a tenant's ConfigMap, once for each other ConfigMap in the tenant's namespace. */
+function mutatingPolicy(): Request[] {
+  const admission = '/apis/admissionregistration.k8s.io/v1';
+  const resourceRules = [
+    { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['configmaps'] },
+  ];
+  const expression = 'Object{data: object.data.transformMap(key, value, params.metadata.name)}';
+  return [
+    create(`${admission}/mutatingadmissionpolicies`, 'bench', {
+      spec: {
+        paramKind: { apiVersion: 'v1', kind: 'ConfigMap' },
+        matchConstraints: { resourceRules, objectSelector: { matchLabels: { mutated: 'yes' } } },
+        reinvocationPolicy: 'IfNeeded',
+        mutations: [{ patchType: 'ApplyConfiguration', applyConfiguration: { expression } }],
+      },
+    }),
+    create(`${admission}/mutatingadmissionpolicybindings`, 'bench', {
+      spec: { policyName: 'bench', paramRef: { selector: {}, parameterNotFoundAction: 'Allow' } },
+    }),
+  ];
+}
+
 export const places: Readonly<Record<string, Place>> = {
   decoding: {
     repeated: () => [
@@ -228,6 +250,14 @@ export const places: Readonly<Record<string, Place>> = {
       dryRun(widgets, { spec: { search: { text: '', pattern: 'a{1000}'.repeat(3000) } } }),
       dryRun(widgets, { spec: { search: { text: 'ab'.repeat(50_000), pattern: 'a[ab]{1000}\\d' } } }),
     ],
+  },
+  'mutating-policies': {
+    installed: mutatingPolicy,
+    once: () => times(200, (index) => create(configMaps, `settings-${index}`, { data: { a: 'b' } })),
+    repeated: () =>
+      [mapOf(10, ''), mapOf(49_000, '')].map((data) =>
+        dryRun(configMaps, { metadata: { name: 'dry', labels: { mutated: 'yes' } }, data }),
+      ),
   },
   lists: {
     once: () => times(30, (index) => create(configMaps, `big-${index}`, { data: mapOf(20_000, 'x') })),
