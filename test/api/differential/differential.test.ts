@@ -6,6 +6,7 @@ import { testAuthority } from '../../kit/test-authority.ts';
 import { compareServers, describeDifferences } from './comparison.ts';
 import { reconciled } from './kind-comparison.ts';
 import { mergeRuleDifferences } from './merge-rules.ts';
+import { compareMutatingPolicies } from './mutating-policies.suite.ts';
 import { podResourceOutcomes } from './pod-resources.ts';
 import { type Servers, startGantry, startKubernetes } from './servers.ts';
 import { type Difference, isTolerated } from './tolerated.ts';
@@ -40,6 +41,8 @@ describe('Gantry responds as kube-apiserver does', needs(program('kube-apiserver
     expect(expected['shared: limits only']).toMatchObject({ status: 201, qosClass: 'Guaranteed' });
     expect(await podResourceOutcomes(servers.gantry)).toEqual(expected);
   });
+
+  compareMutatingPolicies(() => servers);
 
   it('to generated objects of every kind', { timeout: 3_600_000 }, async () => {
     const { differences, counts } = await compareServers(servers, {
