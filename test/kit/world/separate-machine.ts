@@ -162,7 +162,9 @@ export class SeparateMachine {
     const inContainers = readdirSync('/proc').filter((pid) =>
       readIfThere(`/proc/${pid}/cgroup`).includes(`/gantry/${this.name}/`),
     );
-    await execa('kill', [`-${signal}`, ...stdout.split('\n'), ...inContainers], { reject: false });
+    await execa('kill', [`-${signal}`, ...stdout.split('\n').filter(Boolean), ...inContainers], {
+      reject: false,
+    });
   }
 
   /** Cuts the power and reconnects the machine. Components that start afterwards see a new boot ID. */
@@ -197,6 +199,20 @@ mount --bind "$0/boot-id" /proc/sys/kernel/random/boot_id; exec "$@"`;
   async lose(): Promise<void> {
     await this.kill();
     rmSync(this.directory, { recursive: true });
+  }
+
+  /** Ends every process of the machine, and removes its containers, mounts and cgroups. */
+  async remove(): Promise<void> {
+    const leave = (): Promise<CommandResult> => this.run('leave', '--force', '--timeout', '1s');
+    try {
+      await leave();
+    } catch {
+      // A server cannot leave an etcd that has no quorum. One that reaches no API server does not try to.
+      await this.cutPower();
+      await leave();
+    } finally {
+      await this.signalAll('KILL');
+    }
   }
 
   /** The PIDs of the running components, by name. */

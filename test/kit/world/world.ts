@@ -101,14 +101,16 @@ export class World {
   /** Deletes everything, whatever state the machines are in. */
   async remove(): Promise<void> {
     await Promise.all([...this.#separateMachines, ...this.#machines, ...this.#guests].map(untrackCluster));
+    const failures: unknown[] = [];
     for (const machine of this.#separateMachines.splice(0).reverse())
-      await machine.run('leave', '--force', '--timeout', '1s');
+      await machine.remove().catch((error: unknown) => failures.push(error));
     await Promise.all(
       [...this.#machines.splice(0), ...this.#guests.splice(0)].map((machine) => machine.powerOff()),
     );
     this.#servers?.stop();
     await this.network.remove();
     await execa`rm -rf --one-file-system ${this.directory}`;
+    if (failures.length > 0) throw failures[0];
   }
 
   async #optionsOf(name: string, kind: ConnectionKind | 'servers'): Promise<MachineOptions> {
