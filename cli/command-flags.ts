@@ -61,3 +61,7 @@ export const memberCluster: CommandFlag = {
   flags: '--cluster <member>',
   description: 'read from this member cluster, through the hub',
 };
+export const allClusters: CommandFlag = {
+  flags: '--all-clusters',
+  description: 'read from all member clusters, through the hub',
+};

@@ -7,6 +7,7 @@ import { appRows } from './apps/app-rows.ts';
 import type { CommandRow } from './command.ts';
 import {
   all,
+  allClusters,
   allNamespaces,
   dryRun,
   fieldSelector,
@@ -65,7 +66,7 @@ const readRows: readonly CommandRow[] = [
       fieldSelector,
       allNamespaces,
       memberCluster,
-      { flags: '--all-clusters', description: 'list the objects of all member clusters' },
+      allClusters,
       { flags: '--show-labels', description: 'add a column with all labels' },
       { flags: '-L, --label-columns <keys>', description: 'add a column for each of these labels' },
       { flags: '--sort-by <path>', description: 'sort by a field, such as .metadata.creationTimestamp' },

@@ -2,7 +2,7 @@
  * Defines the arguments, flags and help text of the commands `gantry why`, `gantry plan` and `gantry sim`.
  */
 import type { CommandRow } from './command.ts';
-import { filename, memberCluster, profile, recursive } from './command-flags.ts';
+import { allClusters, filename, memberCluster, profile, recursive } from './command-flags.ts';
 import { projectFlags } from './compose/compose-rows.ts';
 import { moveFlags } from './nodes/node-rows.ts';
 
@@ -11,7 +11,12 @@ export const schedulingRows: readonly CommandRow[] = [
     name: 'why',
     arguments: '[type-or-name...]',
     summary: 'find out why an object does not work and what would help, or list all problems',
-    flags: [{ flags: '-o, --output <format>', description: 'output format: json' }, profile, memberCluster],
+    flags: [
+      { flags: '-o, --output <format>', description: 'output format: json' },
+      profile,
+      memberCluster,
+      allClusters,
+    ],
     examples: `  gantry why                               list what is wrong in the cluster; -n limits it to a namespace
   gantry why job/web                       show why it crashes, is pending or is not ready
   gantry why task/web-0-0                  for a healthy task, show how its node scored

@@ -1,4 +1,4 @@
-/** `gantry get --all-clusters`: lists objects from every member cluster. A member that fails does not hide the others. */
+/** `gantry get --all-clusters`: lists objects from every member cluster. */
 import type { MemberSummary } from '../../api/kinds/fleet/member-state.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -9,10 +9,10 @@ import { listMembers, workloadClient } from '../../operations/fleet/member-clien
 import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { fetchTable, type Query, type Table } from '../../operations/objects/table-source.ts';
 import type { CommandContext } from '../command.ts';
-import { exitCodes, reportFailure } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { headerCells, rowCells } from '../output/table-view.ts';
+import { readMembers } from './read-members.ts';
 
 /**
  * Annotation on listed objects, set by `gantry get --all-clusters`. The object's cluster, in formats other than
@@ -30,40 +30,31 @@ export async function getAllClusters(
   const format = parseOutputFormat(options.output);
   const { client: hub, namespace } = await context.session();
   const members = await listMembers(hub, options.allNamespaces ? undefined : namespace);
-  let code: number = exitCodes.ok;
-  const fromAll = async <T>(
-    read: (access: { client: Client }, query: Query) => Promise<T>,
-  ): Promise<[string, T][]> => {
-    const fromOne = async (member: MemberSummary): Promise<[string, T][]> => {
-      const results: [string, T][] = [];
-      try {
-        for (const query of queries.flatMap((each) => perNamespace(each, member))) {
-          const result = await read({ client: workloadClient(hub, member) }, query).catch(
-            undefinedIfNotFound,
-          );
-          if (result) results.push([member.name, result]);
-        }
-      } catch (error) {
-        code = reportFailure(error, context.io);
+  const fromAll = <T>(read: (access: { client: Client }, query: Query) => Promise<T>) =>
+    readMembers(members, context.io, async (member) => {
+      const results: T[] = [];
+      for (const query of queries.flatMap((each) => perNamespace(each, member))) {
+        const result = await read({ client: workloadClient(hub, member) }, query).catch(undefinedIfNotFound);
+        if (result) results.push(result);
       }
       return results;
-    };
-    return (await Promise.all(members.map(fromOne))).flat();
-  };
-  if (format.type === 'table')
-    printTables(await fromAll(fetchTable), context, { ...options, wide: format.wide });
-  else {
-    const objects = (await fromAll(fetchObjects)).flatMap(([cluster, items]) =>
-      items.map((item) => ({ ...item, object: annotated(item.object, cluster) })),
-    );
-    await printObjects(context.io, objects, {
-      format,
-      single: false,
-      noHeaders: !options.headers,
-      showManagedFields: options.showManagedFields === true,
     });
+  if (format.type === 'table') {
+    const { items, exitCode } = await fromAll(fetchTable);
+    printTables(items, context, { ...options, wide: format.wide });
+    return exitCode;
   }
-  return code;
+  const { items: lists, exitCode } = await fromAll(fetchObjects);
+  const objects = lists.flatMap(([cluster, items]) =>
+    items.map((item) => ({ ...item, object: annotated(item.object, cluster) })),
+  );
+  await printObjects(context.io, objects, {
+    format,
+    single: false,
+    noHeaders: !options.headers,
+    showManagedFields: options.showManagedFields === true,
+  });
+  return exitCode;
 }
 
 function annotated<T extends KubeObject>(object: T, cluster: string): T {

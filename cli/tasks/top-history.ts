@@ -14,10 +14,11 @@ import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import type { MemberOptions } from '../fleet/read-members.ts';
 import { parsePastTime } from '../history/parse-time.ts';
 import { exitCodes } from '../output/failure.ts';
 
-export interface TopOptions {
+export interface TopOptions extends MemberOptions {
   selector?: string;
   sortBy?: string;
   headers?: boolean;

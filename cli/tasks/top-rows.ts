@@ -1,6 +1,6 @@
 /** Declares the subcommands of `gantry top`, with their arguments, flags and help text. */
 import type { CommandRow } from '../command.ts';
-import { allNamespaces, type CommandFlag, selector } from '../command-flags.ts';
+import { allClusters, allNamespaces, type CommandFlag, memberCluster, selector } from '../command-flags.ts';
 
 const flags: readonly CommandFlag[] = [
   selector,
@@ -22,7 +22,7 @@ export const topRows: readonly CommandRow[] = [
     arguments: '[name]',
     summary: 'show the resource usage of nodes, also as a percentage of allocatable',
     aliases: ['node', 'no'],
-    flags: [...flags, ...past],
+    flags: [...flags, ...past, memberCluster, allClusters],
     load: async () => (await import('./top.ts')).topNodes,
   },
   {
@@ -35,6 +35,8 @@ export const topRows: readonly CommandRow[] = [
       ...past,
       allNamespaces,
       { flags: '--containers', description: 'print one line per container' },
+      memberCluster,
+      allClusters,
     ],
     load: async () => (await import('./top.ts')).topTasks,
   },

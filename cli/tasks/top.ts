@@ -27,9 +27,11 @@ import { humanDuration } from '../../lib/duration.ts';
 import { addToGroup } from '../../lib/group-by.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { workloadClient } from '../../operations/fleet/member-client.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import type { Session } from '../session.ts';
+import { readMembers, selectMembers, selectsMembers } from '../fleet/read-members.ts';
+import { exitCodes } from '../output/failure.ts';
 import { type TopOptions, topPast } from './top-history.ts';
 
 interface Metrics {
@@ -48,8 +50,17 @@ interface Line {
   gpus?: readonly GpuUsage[];
 }
 
+interface Selection {
+  name: string | undefined;
+  options: TopOptions;
+}
+
 function isPast(options: TopOptions): options is TopOptions & { from: string } {
   if (options.to !== undefined && options.from === undefined) throw new UsageError('--to requires --from');
+  if (options.from !== undefined && selectsMembers(options))
+    throw new UsageError(
+      '--from cannot be combined with --cluster or --all-clusters; a hub reads only current usage',
+    );
   return options.from !== undefined;
 }
 
@@ -57,21 +68,6 @@ const metricsPath = '/apis/metrics.k8s.io/v1beta1';
 
 export const topNodes: CommandFunction<TopOptions> = async (context, args, options) => {
   if (isPast(options)) return topPast(context, { of: 'node', name: args[0] }, options);
-  const session = await context.session();
-  const metrics = await readMetrics(session, `${metricsPath}/nodes`, { name: args[0], options });
-  const nodes = new Map((await session.client.list(Node)).items.map((node) => [node.metadata.name, node]));
-  const tasks = await tasksByNode(session.client, args[0]);
-  const lines = metrics.map(({ metadata: { name }, usage: quantities, gpus }) => {
-    const usage = resourceAmounts(quantities);
-    const allocatable = resourceAmounts(nodes.get(name)?.status.allocatable);
-    const cells = ['cpu', 'memory'].flatMap((resource) => [
-      amountText(resource, usage),
-      shareText(usage[resource], allocatable[resource]),
-    ]);
-    const status = nodes.get(name)?.status ?? {};
-    const reserved = tasks ? reserveCells(status, tasks.get(name) ?? []) : ['-', '-', '-'];
-    return { name, usage, cells: [name, ...cells, ...reserved], gpus: gpus ?? unmeasuredGpus(allocatable) };
-  });
   const header = [
     'NAME',
     'CPU(cores)',
@@ -82,8 +78,26 @@ export const topNodes: CommandFunction<TopOptions> = async (context, args, optio
     'FORECAST',
     'RECLAIMED',
   ];
-  return print(context, header, lines, options);
+  const selection = selectionOf(args, options);
+  return report(context, options, { header, read: (client) => nodeLines(client, selection) });
 };
+
+async function nodeLines(client: Client, selection: Selection): Promise<Line[]> {
+  const metrics = await readMetrics(client, `${metricsPath}/nodes`, selection);
+  const nodes = new Map((await client.list(Node)).items.map((node) => [node.metadata.name, node]));
+  const tasks = await tasksByNode(client, selection.name);
+  return metrics.map(({ metadata: { name }, usage: quantities, gpus }) => {
+    const usage = resourceAmounts(quantities);
+    const allocatable = resourceAmounts(nodes.get(name)?.status.allocatable);
+    const cells = ['cpu', 'memory'].flatMap((resource) => [
+      amountText(resource, usage),
+      shareText(usage[resource], allocatable[resource]),
+    ]);
+    const status = nodes.get(name)?.status ?? {};
+    const reserved = tasks ? reserveCells(status, tasks.get(name) ?? []) : ['-', '-', '-'];
+    return { name, usage, cells: [name, ...cells, ...reserved], gpus: gpus ?? unmeasuredGpus(allocatable) };
+  });
+}
 
 /**
  * Returns the unfinished tasks of one node or of all nodes, keyed by node name. Returns undefined if the user
@@ -123,13 +137,6 @@ function reserveCells(status: Node['status'], tasks: readonly Task[]): string[] 
 
 export const topTasks: CommandFunction<TopOptions> = async (context, args, options) => {
   if (isPast(options)) return topPast(context, { of: 'task', name: args[0] }, options);
-  const session = await context.session();
-  const namespace = options.allNamespaces ? undefined : session.namespace;
-  const path = `${metricsPath}${namespace === undefined ? '' : `/namespaces/${namespace}`}/tasks`;
-  const metrics = await readMetrics(session, path, { name: args[0], options });
-  const { items } = await session.client.list(Task, namespace === undefined ? {} : { namespace });
-  const tasks = new Map(items.map((task) => [keyOf(task), task]));
-  const lines = metrics.flatMap((each) => taskLines(each, tasks.get(keyOf(each)), options));
   const header = [
     ...(options.allNamespaces ? ['NAMESPACE'] : []),
     'NAME',
@@ -141,8 +148,55 @@ export const topTasks: CommandFunction<TopOptions> = async (context, args, optio
     'MEMORY/REQ',
     'MEMORY/LIMIT',
   ];
-  return print(context, header, lines, options);
+  const selection = selectionOf(args, options);
+  const read = async (client: Client, namespaces: readonly (string | undefined)[]): Promise<Line[]> => {
+    const lines = namespaces.map((namespace) => namespaceLines(client, namespace, selection));
+    return (await Promise.all(lines)).flat();
+  };
+  return report(context, options, { header, read });
 };
+
+/** Returns the rows of the tasks in a namespace, or in all namespaces. */
+async function namespaceLines(
+  client: Client,
+  namespace: string | undefined,
+  selection: Selection,
+): Promise<Line[]> {
+  const path = `${metricsPath}${namespace === undefined ? '' : `/namespaces/${namespace}`}/tasks`;
+  const metrics = await readMetrics(client, path, selection);
+  const tasks = new Map((await client.list(Task, { namespace })).items.map((task) => [keyOf(task), task]));
+  return metrics.flatMap((each) => taskLines(each, tasks.get(keyOf(each)), selection.options));
+}
+
+interface Report {
+  header: string[];
+  /** Returns the rows of one cluster. An undefined namespace stands for all. */
+  read: (client: Client, namespaces: readonly (string | undefined)[]) => Promise<Line[]>;
+}
+
+/** Prints the rows of the current cluster, or of the selected members. */
+async function report(
+  context: CommandContext,
+  options: TopOptions,
+  { header, read }: Report,
+): Promise<number> {
+  const { client, namespace: own } = await context.session();
+  const namespace = options.allNamespaces ? undefined : own;
+  if (!selectsMembers(options)) {
+    const lines = await read(client, [namespace]);
+    if (lines.length === 0) throw new ApiError('NotFound', await whyNothing(client));
+    print(context, header, lines, options);
+    return exitCodes.ok;
+  }
+  const members = await selectMembers(client, namespace, options.cluster);
+  const { items, exitCode } = await readMembers(members, context.io, (member) =>
+    read(workloadClient(client, member), member.namespaces),
+  );
+  const lines = items.map(([cluster, line]) => ({ ...line, cells: [cluster, ...line.cells] }));
+  if (lines.length === 0) context.io.err('No metrics found in member clusters.\n');
+  else print(context, ['CLUSTER', ...header], lines, options);
+  return exitCode;
+}
 
 /** Returns one row for the task or, with --containers, one row per container. */
 function taskLines(metrics: Metrics, task: Task | undefined, options: TopOptions): Line[] {
@@ -179,20 +233,26 @@ function shares(usage: ResourceAmounts, containers: readonly Container[]): strin
   });
 }
 
-async function readMetrics(
-  { client }: Session,
-  path: string,
-  { name, options }: { name: string | undefined; options: TopOptions },
-): Promise<Metrics[]> {
+async function readMetrics(client: Client, path: string, { name, options }: Selection): Promise<Metrics[]> {
+  if (name !== undefined) return [(await client.raw(`${path}/${name}`)) as Metrics];
+  const query = options.selector ? `?labelSelector=${encodeURIComponent(options.selector)}` : '';
+  const list = await client.raw(`${path}${query}`).catch(undefinedIf('NotFound'));
+  if (!list)
+    throw new ApiError(
+      'NotFound',
+      'the API metrics.k8s.io is not served; in Kubernetes, install metrics-server',
+    );
+  return (list as { items: Metrics[] }).items;
+}
+
+function selectionOf([name]: readonly string[], options: TopOptions): Selection {
   if (name !== undefined) {
     if (options.selector) throw new UsageError('specify a name or a selector, not both');
+    if (options.allClusters || (options.cluster !== undefined && options.allNamespaces))
+      throw new UsageError('to look up a name in a member, use --cluster without --all-clusters or -A');
     checkName(name);
-    return [(await client.raw(`${path}/${name}`)) as Metrics];
   }
-  const query = options.selector ? `?labelSelector=${encodeURIComponent(options.selector)}` : '';
-  const { items } = (await client.raw(`${path}${query}`)) as { items: Metrics[] };
-  if (items.length > 0) return items;
-  throw new ApiError('NotFound', await whyNothing(client));
+  return { name, options };
 }
 
 async function whyNothing(client: Client): Promise<string> {
@@ -259,7 +319,7 @@ function rateText(rate: number): string {
   return `${Number((rate / 1000 ** power).toPrecision(3))}${['', 'k', 'M', 'G', 'T'][power]}`;
 }
 
-function print(context: CommandContext, titles: string[], measured: Line[], options: TopOptions): number {
+function print(context: CommandContext, titles: string[], measured: Line[], options: TopOptions): void {
   const { header, lines } = withGpus(withBandwidth(titles, measured));
   const by = options.sortBy;
   if (by !== undefined && by !== 'cpu' && by !== 'memory')
@@ -267,7 +327,6 @@ function print(context: CommandContext, titles: string[], measured: Line[], opti
   const sorted = by ? [...lines].sort((a, b) => (b.usage[by] ?? 0) - (a.usage[by] ?? 0)) : lines;
   const rows = sorted.map(({ cells }) => cells);
   context.io.out(formatTable(options.headers === false ? rows : [header, ...rows]));
-  return 0;
 }
 
 /** Formats an amount as kubectl does: `12m`, `34Mi`. */

@@ -72,8 +72,8 @@ function chainRow({ object, health }: ChainLink, at: number): string[] {
 export function problemsText(
   { problems, namespace, controllersDownSince }: ProblemList,
   nowMs: number,
+  place: string = namespace === undefined ? 'the cluster' : `namespace ${namespace}`,
 ): string {
-  const place = namespace === undefined ? 'the cluster' : `namespace ${namespace}`;
   const { length } = problems;
   if (length === 0 && controllersDownSince)
     return `The state of ${place} is unknown, because the controllers are down.\n`;

@@ -8,22 +8,27 @@ import { diagnosisJson, type Remedy } from '../../operations/why/diagnosis.ts';
 import { listProblems } from '../../operations/why/problems.ts';
 import type { CommandFunction } from '../command.ts';
 import { memberSession } from '../fleet/member-session.ts';
+import { type MemberOptions, selectsMembers } from '../fleet/read-members.ts';
 import { jsonText, printWarnings, wantsJson } from '../output/report.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 import { whyConnection } from './connection.ts';
 import { diagnosisText, problemsText } from './diagnosis-text.ts';
+import { whyMembers } from './members.ts';
 
-export interface WhyOptions extends GlobalOptions {
+export interface WhyOptions extends GlobalOptions, MemberOptions {
   output?: string;
   profile?: string;
-  cluster?: string;
 }
 
 /** The exit code is 0 whenever the command has an answer, even if the answer is that something is broken. */
 export const why: CommandFunction<WhyOptions> = async (context, args, options) => {
   const json = wantsJson(options.output);
-  if (options.cluster !== undefined && args.length === 0)
-    throw new UsageError('--cluster needs an object, such as job/NAME');
+  if (selectsMembers(options) && args.length === 0)
+    return whyMembers(context, { cluster: options.cluster, json });
+  if (options.allClusters)
+    throw new UsageError(
+      '--all-clusters lists all problems; to explain one object, name its member with --cluster',
+    );
   const { io, clock } = context;
   const session = await inCluster(await context.session(), options);
   const { client, namespace, namespaceFlag = '', discovery } = session;

@@ -42,5 +42,6 @@ function asKubernetesPath(path: string): string {
   return path
     .replace(/^\/apis\/gantry\.dev(\/v1\/namespaces\/[^/]+)\/tasks\b/, '/api$1/pods')
     .replace(/^\/apis\/gantry\.dev(\/v1\/namespaces\/[^/]+\/(cron)?jobs)\b/, '/apis/batch$1')
+    .replace(/^(\/apis\/metrics\.k8s\.io\/v1beta1\/namespaces\/[^/]+)\/tasks\b/, '$1/pods')
     .replace(encodeURIComponent(`${jobNameLabel}=`), encodeURIComponent('job-name='));
 }

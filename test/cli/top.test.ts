@@ -71,6 +71,10 @@ describe('top', () => {
     ['a name and a selector', 'top nodes n1 -l a=b', /not both/],
     ['a node that is not there', 'top nodes none', /not found/],
     ['a selection of nothing', 'top tasks -l a=b', /metrics are not available yet/],
+    ['the history of members', 'top nodes --all-clusters --from 1h', /only current usage/],
+    ['a name in all members', 'top nodes n1 --all-clusters', /use --cluster without/],
+    ['one member and all', 'top tasks --cluster eu --all-clusters', /cannot be combined/],
+    ['members of a cluster that has none', 'top nodes --all-clusters', /no member cluster found/],
   ])('rejects %s', async (_what, words, message) => {
     const { code, err } = await line.gantry(words);
     expect(code).not.toBe(0);

@@ -10,14 +10,33 @@ export const readableResources: ReadonlyMap<string, string[]> = new Map([
   ['', ['events', 'persistentvolumeclaims', 'pods', 'pods/log', 'services']],
   ['apps', ['daemonsets', 'deployments', 'replicasets', 'statefulsets']],
   ['batch', ['cronjobs', 'jobs']],
-  ['gantry.dev', ['cronjobs', 'jobs', 'tasks', 'tasks/log']],
+  // These include every kind that can raise an alert.
+  [
+    'gantry.dev',
+    [
+      'applications',
+      'cronjobs',
+      'cronworkflows',
+      'jobs',
+      'probes',
+      'tasks',
+      'tasks/log',
+      'volumebackupschedules',
+      'workflows',
+    ],
+  ],
+  ['metrics.k8s.io', ['pods', 'tasks']],
 ]);
+
+/** The API groups whose resource `nodes` users may read through the hub. */
+export const nodeGroups: readonly string[] = ['', 'metrics.k8s.io'];
 
 /** The cluster-wide rules, with which the hub identifies the member and computes its free capacity. */
 export const hubClusterRules: PolicyRule[] = [
   { verbs: ['get'], apiGroups: [''], resources: ['namespaces'], resourceNames: [systemNamespace] },
   { verbs: read, apiGroups: [''], resources: ['nodes', 'pods'] },
   { verbs: read, apiGroups: ['gantry.dev'], resources: ['tasks'] },
+  { verbs: read, apiGroups: ['metrics.k8s.io'], resources: ['nodes'] },
   // The hub sends a job only to a member that has its RuntimeClass.
   { verbs: ['get'], apiGroups: ['node.k8s.io'], resources: ['runtimeclasses'] },
 ];

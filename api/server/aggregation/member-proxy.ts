@@ -9,7 +9,7 @@ import { createSecureContext } from 'node:tls';
 import { messageOf } from '../../../lib/errors.ts';
 import { sendOutbound } from '../../../lib/outbound/request.ts';
 import { memberCredentials } from '../../kinds/fleet/member-kubeconfig.ts';
-import { readableResources } from '../../kinds/fleet/member-permissions.ts';
+import { nodeGroups, readableResources } from '../../kinds/fleet/member-permissions.ts';
 import {
   clustersPath,
   type MemberSummary,
@@ -92,7 +92,7 @@ function parse(path: string): { name: string; apiPath: string; target: ResourceP
 
 function requireReadable({ group, resource, subresource, namespace }: ResourcePath): void {
   const full = subresource === undefined ? resource : `${resource}/${subresource}`;
-  if (group === '' && full === 'nodes' && namespace === undefined) return;
+  if (nodeGroups.includes(group) && full === 'nodes' && namespace === undefined) return;
   if (!readableResources.get(group)?.includes(full))
     throw new ApiError('Forbidden', `${full} of member clusters cannot be read through the hub`);
   if (namespace === undefined)

@@ -24,7 +24,7 @@ import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { FaultProxy } from '../../kit/fault-proxy.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { LocalCluster } from '../local-cluster.ts';
-import { TestNamespace, waitFlags } from './test-namespace.ts';
+import { manifest, scriptTemplate, TestNamespace, waitFlags } from './test-namespace.ts';
 
 const namespace = 'default';
 
@@ -148,6 +148,13 @@ describe('a hub with a Gantry and a Kubernetes member', needs(program('kube-apis
     expect(await output('get jobs --all-clusters -A -o yaml')).toContain('gantry.dev/cluster: paris');
     expect(await output('why job/big')).toMatch(/Pods in member cluster ohio:\s+big-/);
     expect(await output('get members')).toMatch(/ohio +Ready +Kubernetes +us/);
+  });
+
+  it('shows the usage and the problems of its members', async () => {
+    await eventuallyPasses(async () =>
+      expect(await output('top nodes --cluster paris')).toMatch(/^CLUSTER +NAME .*\nparis +n1 +\d+m /),
+    );
+    expect(await output('why --all-clusters')).toMatch(/in member cluster ohio.*in member cluster paris/s);
   });
 
   it('explains what Kubernetes cannot run, and why a job failed in a member', {
@@ -311,6 +318,81 @@ describe('a hub with a Gantry and a Kubernetes member', needs(program('kube-apis
       await output('delete fd/web');
       for (const { client } of Object.values(members))
         await eventuallyPasses(async () => expect((await client.list(Pod, { namespace })).items).toEqual([]));
+    });
+  });
+
+  describe("the members' own workloads", { tags: ['release'] }, () => {
+    const lyon = new LocalCluster('lyon');
+    const service = (name: string, script: string): object =>
+      manifest('gantry.dev/v1', 'Job', name, { spec: { type: 'Service', template: scriptTemplate(script) } });
+
+    beforeAll(async () => {
+      cleanups.push(() => lyon.remove());
+      await lyon.up('--nodes', '1');
+      await register('lyon', await configOf(lyon), '--region eu');
+      for (const cluster of [paris, lyon])
+        await new TestNamespace(cluster, namespace).deploy(service(`in-${cluster.name}`, 'exec sleep 3600'));
+      await (await TestNamespace.create(lyon, 'unlisted')).apply(service('private', 'exit 1'));
+    });
+
+    it('appear in one table of usage, and a member without metrics is named', async () => {
+      for (const [what, rows] of [
+        ['nodes', /^lyon +n1 +\d+m .*\nparis +n1 +\d+m /m],
+        ['tasks -A', /^lyon +default +in-lyon-0-0 +\d+m .*\nparis +default +in-paris-0-0 +\d+m /m],
+      ] as const)
+        await eventuallyPasses(async () =>
+          expect(await hub.gantry(`top ${what} --all-clusters`.split(' '))).toEqual({
+            exitCode: 1,
+            stdout: expect.stringMatching(rows),
+            stderr: expect.stringMatching(/^error: member cluster "ohio": .* install metrics-server$/),
+          }),
+        );
+    });
+
+    it('appear in one list of problems, also while a member is cut off', async () => {
+      await new TestNamespace(paris, namespace).apply(service('crasher', 'exit 3'));
+      const spec = { tcp: { host: 'missing', port: 80 }, periodSeconds: 5 };
+      await new TestNamespace(lyon, namespace).apply(manifest('gantry.dev/v1', 'Probe', 'shop', { spec }));
+      const labels = { app: 'huge' };
+      const { containers } = template('true', '999').spec;
+      await members['ohio']!.client.create(Deployment, {
+        metadata: { namespace, name: 'huge' },
+        spec: {
+          progressDeadlineSeconds: 1,
+          selector: { matchLabels: labels },
+          template: { metadata: { labels }, spec: { containers } },
+        },
+      });
+      const report = await eventuallyPasses(async () => {
+        const { stdout, stderr } = await hub.succeed('why', '--all-clusters');
+        expect(stderr).toBe('');
+        expect(stdout).toMatch(
+          /lyon\n\nprobe\/shop .*ohio\n\ndeployment\/huge .*paris\n\njob\/crasher .*code 3/s,
+        );
+        return stdout;
+      });
+      expect(report).not.toContain('private');
+
+      await members['lyon']!.proxy.refuse();
+      expect(await hub.gantry(['why', '--all-clusters'])).toMatchObject({
+        exitCode: 1,
+        stdout: expect.stringMatching(/deployment\/huge.*job\/crasher/s),
+        stderr: expect.stringContaining('member cluster "lyon" is not available'),
+      });
+      await paris.succeed('delete', 'job/crasher');
+      await eventuallyPasses(async () =>
+        expect(await output('why --cluster paris')).toBe('No problems found in member cluster paris.'),
+      );
+    });
+
+    it('are listed with a node that is not ready', async () => {
+      const { client } = members['ohio']!;
+      const { metadata } = (await client.list(Node)).items[0]!;
+      const body = {
+        status: { conditions: [{ type: 'Ready', status: 'False', reason: 'KubeletNotReady' }] },
+      };
+      await client.patch(Node, metadata, { type: 'merge', body }, { subresource: 'status' });
+      expect(await output('why --cluster ohio')).toContain(`node/${metadata.name} is`);
     });
   });
 

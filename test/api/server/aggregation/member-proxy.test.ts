@@ -1,8 +1,11 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { readableResources } from '../../../../api/kinds/fleet/member-permissions.ts';
 import { Job, MemberCluster, Namespace, RoleBinding, Secret } from '../../../../api/kinds/resources.ts';
+import { resourcesWith } from '../../../../api/kinds/resources-by-trait.ts';
 import type { Client } from '../../../../client/client.ts';
 import { listMembers, memberClient } from '../../../../operations/fleet/member-client.ts';
+import { listMemberProblems } from '../../../../operations/why/member-problems.ts';
 import { admin, ControlPlane } from '../../../controllers/control-plane.ts';
 import { scratchPath } from '../../../kit/scratch-path.ts';
 
@@ -72,6 +75,37 @@ test.each([
   ['red', 'namespaces/red/pods/..%2F..%2Fblue%2Fpods', 'BadRequest'],
 ])('a user of namespace %s cannot read %s', async (user, path, reason) => {
   await expect(editorOf(user).raw(`/clusters/eu/api/v1/${path}`)).rejects.toMatchObject({ reason });
+});
+
+test.each([
+  ['blue', 'namespaces/red/pods', 'Forbidden'],
+  ['blue', 'namespaces/blue/pods', 'NotFound'],
+  ['red', 'pods', 'Forbidden'],
+  ['red', 'nodes', 'Forbidden'],
+])('a user of namespace %s cannot read the metrics of %s', async (user, path, reason) => {
+  const read = editorOf(user).raw(`/clusters/eu/apis/metrics.k8s.io/v1beta1/${path}`);
+  await expect(read).rejects.toMatchObject({ reason });
+});
+
+test('a user reads the metrics of its own namespace, and is told what its list of problems lacks', async () => {
+  const client = editorOf('red');
+  expect(await client.raw('/clusters/eu/apis/metrics.k8s.io/v1beta1/namespaces/red/tasks')).toMatchObject({
+    items: [],
+  });
+  const { warnings } = await listMemberProblems(
+    client,
+    { name: 'eu', type: 'Gantry', namespaces: ['red'] },
+    0,
+  );
+  expect(warnings).toContain('the answer may be incomplete, because you may not list nodes');
+});
+
+test('the hub may read every kind that raises alerts', () => {
+  expect(
+    resourcesWith(({ alerts }) => alerts).filter(
+      ({ group, plural }) => !readableResources.get(group)?.includes(plural),
+    ),
+  ).toEqual([]);
 });
 
 test('even an administrator cannot write, or read all namespaces at once', async () => {
