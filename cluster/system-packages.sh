@@ -19,7 +19,8 @@
 #         and systemd), an image registry, curl, rclone, a browser, a Java runtime, an ACME server, gVisor,
 #         an NFS server, a C compiler, Prometheus, Patroni, Slurm
 #   release-test  further dependencies of the release tests: PostgreSQL, MariaDB, Buildbot, RabbitMQ,
-#         rsyslog, Snakemake, Open MPI, a Java compiler, and the tools that build and run a guest
+#         rsyslog, Snakemake, Open MPI, OpenLDAP, LemonLDAP::NG, a Java compiler, and the tools that build
+#         and run a guest
 #
 #   --list  install nothing; print "PROGRAM PACKAGE" for each program of the sets
 #
@@ -185,6 +186,13 @@ for set in "$@"; do
       need qemu-system-x86_64 qemu-system-x86
       need mpicc openmpi-bin
       need deb/libopenmpi-dev libopenmpi-dev
+      need slapd slapd slapd
+      need ldapmodify ldap-utils
+      # Without a web server, LemonLDAP::NG's package would install a service of its own.
+      need nginx nginx nginx
+      for package in liblemonldap-ng-portal-perl libnet-ldap-perl libio-string-perl libstring-random-perl \
+        libio-socket-timeout-perl libgd-securityimage-perl libimage-magick-perl \
+        libcrypt-openssl-bignum-perl libunicode-string-perl; do need "deb/$package" "$package"; done
       for program in debootstrap make flex bison bc; do need "$program" "$program"; done
       ;;
     *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, gateway, rootless, cri, etcd, wireguard, storage, build, registry, git, test, release-test)" >&2; exit 2 ;;

@@ -15,6 +15,9 @@ const notRunningHint = isWindows
   ? 'The cluster is not running. Start it, or select another with --context.'
   : "The cluster is not running. Start a local one with 'gantry up', or select another with --context.";
 
+const unauthorizedHint =
+  "The context has no valid credentials. Run 'gantry login' if the cluster has single sign-on, or get a new kubeconfig.";
+
 /** Prints `error: …` followed by one line per cause, and returns the exit code. */
 export function reportFailure(error: unknown, io: Output): number {
   io.err(printable(`error: ${failureText(error)}\n`, { isTerminal: io.isTerminal }));
@@ -23,6 +26,9 @@ export function reportFailure(error: unknown, io: Output): number {
 
 export function failureText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
+  // The API server does not say why it refuses a request's credentials.
+  if (error instanceof ApiError && error.message === 'Unauthorized')
+    return `Unauthorized\n${unauthorizedHint}`;
   const causes = error instanceof ApiError ? (error.details.causes ?? []) : [];
   if (causes.length === 0)
     return hasCode(error.cause, 'ECONNREFUSED') ? `${error.message}\n${notRunningHint}` : error.message;

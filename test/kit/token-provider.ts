@@ -138,21 +138,28 @@ export async function startTokenProvider({
   };
 }
 
-/** Acts as a browser: opens `address`, logs in, accepts every prompt and follows the final redirect. */
+/**
+ * Acts as a browser: opens `address`, logs in, accepts every prompt and follows the final redirect. Returns the last
+ * page, which is the login form if the provider has refused the password.
+ */
 export async function logInAs(
   login: string,
-  { address, ca, code = '' }: { address: string; ca: string; code?: string },
-): Promise<void> {
-  const typed = { login, password: 'any', user_code: code };
+  {
+    address,
+    ca,
+    code = '',
+    password = 'any',
+  }: { address: string; ca: string; code?: string; password?: string },
+): Promise<string> {
+  // Providers call the name's field `login` or `user`.
+  const typed = { login, user: login, password, user_code: code };
+  let passwordForms = 0;
   const open = providerFetch({ ca });
   const cookies = new Map<string, string>();
   let [url, form]: [string, Record<string, string> | undefined] = [address, undefined];
   for (let step = 0; step < 20; step++) {
     // A plain HTTP URL is the loopback callback of the program that started the login.
-    if (url.startsWith('http:')) {
-      await fetch(url);
-      return;
-    }
+    if (url.startsWith('http:')) return (await fetch(url)).text();
     const answer = await open(url, {
       method: form ? 'POST' : 'GET',
       headers: {
@@ -168,12 +175,13 @@ export async function logInAs(
     const next = answer.headers.get('location');
     const page = await answer.text();
     const action = /<form[^>]*action="([^"]+)"/.exec(page)?.[1];
+    if (page.includes('name="password"') && ++passwordForms > 1) return page;
     if (next) [url, form] = [new URL(next, url).href, undefined];
     else if (action) {
       const hidden = page.matchAll(/<input[^>]*type="hidden"[^>]*name="([^"]+)"[^>]*value="([^"]*)"/g);
       const fields = Object.fromEntries([...hidden].map(([, name = '', value = '']) => [name, value]));
       [url, form] = [new URL(action, url).href, { ...typed, ...fields }];
-    } else return;
+    } else return page;
   }
   throw new Error(`the provider never came to an end: ${url}`);
 }
