@@ -1,6 +1,7 @@
 #!/bin/sh
 # Builds the files of a system that is as old as the release allows: a minimal Debian 11 with the glibc 2.34 of
 # conda-forge's sysroot, which Red Hat's compiler built. It has none of the engines. /boot has Debian 12's cloud kernel.
+# Only a guest can start its systemd.
 #
 #   build-old-system.sh DIRECTORY
 #
@@ -12,7 +13,7 @@ root=$work/root
 rm -rf --one-file-system "$work"
 mkdir -p "$work"
 cd "$work"
-debootstrap --variant=minbase --merged-usr --include=kmod,procps bullseye "$root"
+debootstrap --variant=minbase --merged-usr --include=kmod,procps,systemd,dbus bullseye "$root"
 rm "$root"/var/cache/apt/archives/*.deb
 # RHEL and Amazon Linux have no apt, so Gantry must not need it.
 rm "$root"/usr/bin/apt*

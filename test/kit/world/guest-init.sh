@@ -1,6 +1,7 @@
 #!/bin/sh
 # Process 1 of a guest (guest.ts). It reads a script in base64 from each line of a virtio port, runs it, and answers with
-# a line: the exit code, and the standard output and error in base64.
+# a line: the exit code, and the standard output and error in base64. With WITH_SYSTEMD, it does that in the
+# background, and systemd becomes process 1.
 set -eu
 export HOME=/root LANG=C.UTF-8 PATH=/usr/local/bin:/usr/sbin:/usr/bin
 mount -t proc proc /proc
@@ -22,14 +23,26 @@ modprobe --all virtio_pci virtio_net virtio_console
 /opt/release/dist/engines/fallback/ip -batch /etc/network.batch
 
 until port=$(ls /dev/vport* 2>/dev/null); do sleep 0.2; done
-exec 3<>"$port"
-cd
-echo ready >&3
-while read -r script <&3; do
-  echo "$script" | base64 -d >/run/script
-  # The previous script may have left a process that still writes to these files.
-  rm -f /run/script.out /run/script.err
-  status=0
-  timeout -k5 900 sh -e /run/script </dev/null >/run/script.out 2>/run/script.err 3<&- || status=$?
-  echo "$status $(base64 -w0 /run/script.out) $(base64 -w0 /run/script.err)" >&3
-done
+serve() {
+  exec 3<>"$port"
+  cd
+  echo ready >&3
+  while read -r script <&3; do
+    echo "$script" | base64 -d >/run/script
+    # The previous script may have left a process that still writes to these files.
+    rm -f /run/script.out /run/script.err
+    status=0
+    timeout -k5 900 sh -e /run/script </dev/null >/run/script.out 2>/run/script.err 3<&- || status=$?
+    echo "$status $(base64 -w0 /run/script.out) $(base64 -w0 /run/script.err)" >&3
+  done
+}
+
+if [ -z "${WITH_SYSTEMD:-}" ]; then
+  serve
+else
+  {
+    until [ -S /run/dbus/system_bus_socket ]; do sleep 0.5; done
+    serve
+  } &
+  exec /lib/systemd/systemd
+fi

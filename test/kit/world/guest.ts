@@ -17,6 +17,11 @@ import { oldSystem, oldSystemPrerequisites } from './old-system.ts';
 
 export const guestPrerequisites: Prerequisite[] = [program('qemu-system-x86_64'), ...oldSystemPrerequisites];
 
+export interface GuestOptions {
+  /** Whether the guest runs systemd. Such a guest can reboot, whereas a reboot ends any other. */
+  withSystemd?: boolean;
+}
+
 export class Guest {
   readonly name: string;
   readonly #qemu: ResultPromise;
@@ -24,14 +29,18 @@ export class Guest {
   readonly #consoleLog: string;
   #lastScript: Promise<unknown> = Promise.resolve();
 
-  private constructor(name: string, { connection, disk }: MachineOptions) {
+  private constructor(name: string, { connection, disk, withSystemd }: MachineOptions & GuestOptions) {
     this.name = name;
     this.#consoleLog = join(disk, 'console.log');
     // NVMe is the only disk that the cloud kernel can use without an initramfs.
-    const kernelFlags =
-      'root=/dev/nvme0n1 rw rootwait init=/init console=ttyS0 quiet panic=-1 mitigations=off';
+    const kernelFlags = [
+      'root=/dev/nvme0n1 rw rootwait init=/init console=ttyS0 quiet mitigations=off',
+      // The kernel passes a setting that it does not know to the init script, as a variable.
+      withSystemd ? 'WITH_SYSTEMD=1' : 'panic=-1',
+    ].join(' ');
     const flags = [
-      ...['-nodefaults', '-no-reboot', '-display', 'none', '-serial', 'file:console.log'],
+      ...(withSystemd ? [] : ['-no-reboot']),
+      ...['-nodefaults', '-display', 'none', '-serial', 'file:console.log'],
       ...['-accel', 'tcg', '-cpu', 'Nehalem,+rdrand', '-m', '2048'],
       ...['-kernel', 'root/boot/vmlinuz', '-append', `${kernelFlags} devtmpfs.mount=0 cryptomgr.notests`],
       ...['-drive', 'id=disk,file=disk.img,format=raw,if=none,cache=unsafe'],
@@ -56,7 +65,7 @@ export class Guest {
     this.#lines = createInterface({ input: this.#qemu.stdout! })[Symbol.asyncIterator]();
   }
 
-  static async boot(name: string, options: MachineOptions): Promise<Guest> {
+  static async boot(name: string, options: MachineOptions & GuestOptions): Promise<Guest> {
     await writeDisk(options, {
       'etc/hostname': name,
       'etc/hosts': `127.0.0.1 localhost\n::1 localhost\n127.0.1.1 ${name}`,
@@ -74,7 +83,10 @@ export class Guest {
   try(script: string): Promise<CommandResult> {
     const run = async (): Promise<CommandResult> => {
       this.#qemu.stdin!.write(`${Buffer.from(script).toString('base64')}\n`);
-      const [exitCode, stdout = '', stderr = ''] = (await this.#nextLine()).split(' ');
+      let line = await this.#nextLine();
+      // The guest prints this line after each boot.
+      while (line === 'ready') line = await this.#nextLine();
+      const [exitCode, stdout = '', stderr = ''] = line.split(' ');
       const decoded = (text: string): string => Buffer.from(text, 'base64').toString().trimEnd();
       return { exitCode: Number(exitCode), stdout: decoded(stdout), stderr: decoded(stderr) };
     };

@@ -10,7 +10,7 @@ import { releaseTree } from '../../e2e/built-command.ts';
 import { trackCluster, untrackCluster } from '../cluster-evidence.ts';
 import { type Prerequisite, program, root } from '../prerequisites.ts';
 import { worldAuthority } from './cache.ts';
-import { Guest } from './guest.ts';
+import { Guest, type GuestOptions } from './guest.ts';
 import { Machine, type MachineOptions } from './machine.ts';
 import { type ConnectionKind, WorldNetwork } from './network.ts';
 import { SeparateMachine } from './separate-machine.ts';
@@ -69,8 +69,12 @@ export class World {
   }
 
   /** Boots a machine with its own kernel, and one interface. */
-  async addGuest(name: string, kind: Exclude<ConnectionKind, 'dual' | 'lan'>): Promise<Guest> {
-    const guest = await Guest.boot(name, await this.#optionsOf(name, kind));
+  async addGuest(
+    name: string,
+    kind: Exclude<ConnectionKind, 'dual' | 'lan'>,
+    options?: GuestOptions,
+  ): Promise<Guest> {
+    const guest = await Guest.boot(name, { ...(await this.#optionsOf(name, kind)), ...options });
     this.#guests.push(guest);
     trackCluster(guest);
     return guest;
