@@ -6,16 +6,13 @@
 
 import { readdir, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Node, Task } from '../../api/kinds/resources.ts';
-import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { Node } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
-import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { poll } from '../../lib/poll.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { destroyNode } from '../../nodeagent/destroy.ts';
 import { releasesIn } from '../../nodeagent/release-requests.ts';
@@ -28,11 +25,8 @@ import {
   volumesOfStoppedNode,
 } from '../../nodeagent/volumes/stored-volumes.ts';
 import { removeFiles, removeTaskDirectory } from '../../nodeagent/volumes/task-directory.ts';
-import { agentComponentName } from '../component.ts';
 import { outboundFile } from '../host/outbound-settings.ts';
-import { signal } from '../host/process-identity.ts';
 import { Steps } from '../steps.ts';
-import { readComponents } from '../supervisor.ts';
 import { stopComponents } from '../supervisor-control.ts';
 import { removeDevice } from '../wireguard/device.ts';
 import { meshFiles } from '../wireguard/own-peer.ts';
@@ -42,9 +36,9 @@ import type { MachineContext } from './machine-context.ts';
 import type { DirectoryFlags } from './machine-home.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, meshOf, readMachine } from './machine-home.ts';
 import { removeUnit, usesSystemd } from './start-supervisor.ts';
+import { shutDownTasks } from './task-shutdown.ts';
 
 const deadlineMs = 5000;
-const pollMs = 200;
 /**
  * How long containers get to shut down cleanly when the machine leaves the cluster, so that they can finish
  * writing to their volumes. If there is no volume data to keep, containers are killed immediately instead.
@@ -162,7 +156,7 @@ async function removeOwnNode(
   try {
     const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]), { deadlineMs });
     try {
-      await shutDownTasks(client, { machine, timeoutMs }, context);
+      await shutDownTasks(client, { name, timeoutMs }, context);
       await client.raw(objectPath(Node, { name }, 'removal'), { method: 'POST', body: {} });
       return `node ${name} is removed`;
     } finally {
@@ -172,24 +166,6 @@ async function removeOwnNode(
     if (hasReason(error, 'Unauthorized', 'NotFound')) return `node ${name} was already removed`;
     return `${messageOf(error)}; run 'gantry remove node/${name}' later to remove the node from the cluster`;
   }
-}
-
-/**
- * Triggers a graceful node shutdown and waits for it. Tasks terminate in order, each with its grace period,
- * and are replaced on other nodes.
- */
-async function shutDownTasks(
-  client: Client,
-  { machine, timeoutMs }: { machine: MachineRecord; timeoutMs: number },
-  { home, clock }: MachineContext,
-): Promise<void> {
-  const agent = (await readComponents(home)).parts[agentComponentName(machine.name)];
-  if (!agent || !signal(agent, 'SIGPWR')) return;
-  const haveEnded = async (): Promise<boolean> => {
-    const { items } = await client.list(Task, { fieldSelector: `spec.nodeName=${machine.name}` });
-    return items.every(({ status }) => isTerminal(status.phase));
-  };
-  await poll(haveEnded, { clock, intervalMs: pollMs, timeoutMs });
 }
 
 const volumeDirectories = ({ nodeRoot }: MachineHome): string[] => [

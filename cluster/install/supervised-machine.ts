@@ -1,6 +1,6 @@
 /**
  * Runs the components that machine.json lists, and restarts any that exit, until the supervisor is stopped.
- * Stopping the supervisor does not stop containers.
+ * Stopping the supervisor does not stop containers, unless a drained machine shuts down.
  */
 
 import { chmod, mkdir } from 'node:fs/promises';
@@ -26,6 +26,7 @@ import { type ComponentOptions, machineComponents } from './machine-components.t
 import { type MachineHome, type MachineRecord, meshOf, readMachine } from './machine-home.ts';
 import { MembershipMonitor } from './membership-monitor.ts';
 import { syncServerRoutes } from './server-routes.ts';
+import { shutDownDrainedNode } from './task-shutdown.ts';
 
 /**
  * How often a server checks whether to renew its own certificates. Components reload renewed files without a
@@ -194,6 +195,9 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     handOver,
     end: async () => {
       await handOver();
+      await shutDownDrainedNode({ home, clock }).catch((error: unknown) =>
+        logger.warn({ err: error }, "cannot terminate the node's tasks before the machine shuts down"),
+      );
       await stopComponents(home, clock);
       if (supervision.isRoot) await removeEtcdFilter();
       if (!isWithoutAgent(await readMachine(home))) return;

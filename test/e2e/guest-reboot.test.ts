@@ -88,6 +88,10 @@ describe('a guest with systemd', {
     const after = await guest.sh(`cat ${bootIdFile}`);
     expect(after).not.toBe(before);
     expect(await guest.sh('cat /var/log/steps')).toBe(`update ${before}\ncheck ${after}`);
+    // The agent has terminated the per-node task, for which systemd would otherwise wait 90 seconds.
+    expect(await guest.sh('journalctl --boot=-1 --unit=gantry --output=cat')).toMatch(
+      /"isClean":true.*node shutdown/,
+    );
     const { spec, status } = await get<Node>(`node/${guest.name}`);
     expect([status.nodeInfo?.bootID, spec.unschedulable ?? false]).toEqual([after, false]);
     expect((await runningTasks('web')).map(({ spec }) => spec.nodeName)).toEqual([server.name]);
