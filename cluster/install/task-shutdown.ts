@@ -1,8 +1,8 @@
 /** Makes this machine's agent terminate its tasks gracefully, before the machine leaves its cluster or shuts down. */
 import { execa } from 'execa';
+import { needsForce } from '../../api/kinds/disruptions/drain-rules.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { controllerOf } from '../../api/meta/object-meta.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
@@ -57,7 +57,7 @@ export async function shutDownDrainedNode(context: Context): Promise<void> {
 
 /** A terminated task never runs again, so a task without a controller must stay to be restarted after the boot. */
 export function isDrained({ spec }: Pick<Node, 'spec'>, tasks: readonly Task[]): boolean {
-  return spec.unschedulable === true && tasks.every((task) => controllerOf(task) !== undefined);
+  return spec.unschedulable === true && !tasks.some(needsForce);
 }
 
 async function unfinishedTasks(client: Client, node: string): Promise<Task[]> {
