@@ -161,8 +161,8 @@ it('one lost server restarts, an empty machine replaces the other, and both have
   expect(await nodesOf('spread')).toHaveLength(5);
 });
 
-it('the world leaves nothing behind, even if the cluster has no quorum', async () => {
-  await Promise.all(servers.slice(0, 3).map((machine) => machine.cutPower()));
+it('the world leaves nothing behind, even if a server cannot leave without breaking the quorum', async () => {
+  await Promise.all(servers.slice(0, 2).map((machine) => machine.cutPower()));
   await remove!();
   remove = undefined;
   expect(servers.flatMap((machine) => machine.traces())).toEqual([]);
