@@ -87,7 +87,8 @@ export async function promoteLearners(store: EtcdEndpoints, clock: Clock): Promi
 
 /** Removes the etcd member of a server that is leaving or is lost. */
 export async function removeMember(store: EtcdEndpoints, name: string, clock: Clock): Promise<void> {
-  const members = await membersOf(store);
+  // A member that is switched off uses up the deadline of the first call, and only the next one goes to another.
+  const members = await throughOutages({ clock, timeoutMs: changeTimeoutMs }, () => membersOf(store));
   const gone = members.filter((member) => member.name === name);
   if (gone.length === members.length && gone.length > 0)
     throw new ApiError(

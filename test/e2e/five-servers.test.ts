@@ -161,8 +161,16 @@ it('one lost server restarts, an empty machine replaces the other, and both have
   expect(await nodesOf('spread')).toHaveLength(5);
 });
 
+it('a server leaves while the first one is switched off', async () => {
+  await servers[0]!.cutPower();
+  await eventuallyPasses(async () => expect(await status()).toContain('4 of 5 voting members healthy'));
+  await moreWrites();
+  await servers[4]!.run('leave');
+  await eventuallyPasses(async () => expect(await status()).not.toContain(`etcd ${servers[4]!.name}`));
+  await moreWrites();
+});
+
 it('the world leaves nothing behind, even if a server cannot leave without breaking the quorum', async () => {
-  await Promise.all(servers.slice(0, 2).map((machine) => machine.cutPower()));
   await remove!();
   remove = undefined;
   expect(servers.flatMap((machine) => machine.traces())).toEqual([]);
