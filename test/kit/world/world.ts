@@ -10,7 +10,7 @@ import { releaseTree } from '../../e2e/built-command.ts';
 import { trackCluster, untrackCluster } from '../cluster-evidence.ts';
 import { type Prerequisite, program, root } from '../prerequisites.ts';
 import { worldAuthority } from './cache.ts';
-import { Guest } from './guest.ts';
+import { Guest, type GuestOptions } from './guest.ts';
 import { Machine, type MachineOptions } from './machine.ts';
 import { type ConnectionKind, WorldNetwork } from './network.ts';
 import { SeparateMachine } from './separate-machine.ts';
@@ -69,8 +69,12 @@ export class World {
   }
 
   /** Boots a machine with its own kernel, and one interface. */
-  async addGuest(name: string, kind: Exclude<ConnectionKind, 'dual' | 'lan'>): Promise<Guest> {
-    const guest = await Guest.boot(name, await this.#optionsOf(name, kind));
+  async addGuest(
+    name: string,
+    kind: Exclude<ConnectionKind, 'dual' | 'lan'>,
+    options?: GuestOptions,
+  ): Promise<Guest> {
+    const guest = await Guest.boot(name, { ...(await this.#optionsOf(name, kind)), ...options });
     this.#guests.push(guest);
     trackCluster(guest);
     return guest;
@@ -101,14 +105,16 @@ export class World {
   /** Deletes everything, whatever state the machines are in. */
   async remove(): Promise<void> {
     await Promise.all([...this.#separateMachines, ...this.#machines, ...this.#guests].map(untrackCluster));
+    const failures: unknown[] = [];
     for (const machine of this.#separateMachines.splice(0).reverse())
-      await machine.run('leave', '--force', '--timeout', '1s');
+      await machine.remove().catch((error: unknown) => failures.push(error));
     await Promise.all(
       [...this.#machines.splice(0), ...this.#guests.splice(0)].map((machine) => machine.powerOff()),
     );
     this.#servers?.stop();
     await this.network.remove();
     await execa`rm -rf --one-file-system ${this.directory}`;
+    if (failures.length > 0) throw failures[0];
   }
 
   async #optionsOf(name: string, kind: ConnectionKind | 'servers'): Promise<MachineOptions> {
