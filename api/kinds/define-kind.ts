@@ -163,9 +163,9 @@ export interface View {
   /**
    * Converts an object that a client wrote into the kind that is stored, for example a Pod into a Task.
    * `before` is the stored object that the write replaces. Fields that exist only in the stored kind are
-   * copied from `before`.
+   * copied from `before`. With `isDraft`, `before` is a new object that admission is still changing.
    */
-  store: (shown: AnyObject, before?: AnyObject) => AnyObject;
+  store: (shown: AnyObject, before?: AnyObject, options?: { isDraft: boolean }) => AnyObject;
 }
 
 export interface KindDefinition<T extends KubeObject = KubeObject> extends KindNames {

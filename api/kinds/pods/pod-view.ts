@@ -45,13 +45,13 @@ export const podView: View = {
     };
   },
 
-  store({ metadata, spec: shown = {}, status = {}, ...rest }, before) {
+  store({ metadata, spec: shown = {}, status = {}, ...rest }, before, options) {
     const spec = withoutPodViewDefaults(shown);
     const taskSpec = asTaskSpec(withoutIgnoredFields(spec, before), before?.spec);
     if (before?.spec)
       for (const field of taskOnlyFields)
         if (before.spec[field] !== undefined) taskSpec[field] = before.spec[field];
-    if (before?.spec) preserveRuntimeClass(taskSpec, before.spec);
+    if (before?.spec && !options?.isDraft) preserveRuntimeClass(taskSpec, before.spec);
     // Admission adds the handler to a new Pod, but only the task shows it.
     const podSpec = spec['runtimeHandler'] === undefined ? spec : withoutTaskOnlyFields(spec);
     return {

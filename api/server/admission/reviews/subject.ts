@@ -151,7 +151,7 @@ function viewForm({ served: { kind: own }, verb }: Call, served: ServedKind): Pi
       // fields that exist only in the kind that it received, and validation after the conversion would not
       // check those fields.
       if (verb === 'create') validateObject(served, changed);
-      return shownAs(own, other.view.store(changed, stored(before)));
+      return shownAs(own, other.view.store(changed, stored(before), { isDraft: verb === 'create' }));
     },
   };
 }

@@ -107,6 +107,17 @@ describe('the API', () => {
   });
 });
 
+it("a policy for pods gives a controller's new task a RuntimeClass, with its handler and overhead", async () => {
+  await created('/apis/node.k8s.io/v1/runtimeclasses', { metadata: { name: 'vm' }, handler: 'gantry-vm' });
+  await install([apply('Object{spec: Object.spec{runtimeClassName: "vm"}}')], { resource: 'pods' });
+  const draft = { metadata: { name: 'a' }, spec: { containers: [{ name: 'main', image: 'busybox' }] } };
+  expect((await created(tasks, draft, asController)).spec).toMatchObject({
+    runtimeClassName: 'vm',
+    runtimeHandler: 'gantry-vm',
+    overhead: { memory: '256Mi' },
+  });
+});
+
 it('policies run in the order of their names, whatever their bindings are called', async () => {
   for (const [name, binding] of ['bx', 'az', 'cy']) {
     await created(policies, policyOf([setData('a', `object.data.a + "${name}"`)], { name: name! }));
