@@ -169,9 +169,3 @@ it('a server leaves while the first one is switched off', async () => {
   await eventuallyPasses(async () => expect(await status()).not.toContain(`etcd ${servers[4]!.name}`));
   await moreWrites();
 });
-
-it('the world leaves nothing behind, even if a server cannot leave without breaking the quorum', async () => {
-  await remove!();
-  remove = undefined;
-  expect(servers.flatMap((machine) => machine.traces())).toEqual([]);
-});

@@ -207,7 +207,7 @@ mount --bind "$0/boot-id" /proc/sys/kernel/random/boot_id; exec "$@"`;
     try {
       await leave();
     } catch {
-      // A server cannot leave if etcd's quorum depends on it. One that reaches no API server does not try to.
+      // A server's leave can fail in a damaged etcd. One that reaches no API server leaves etcd alone.
       await this.cutPower();
       await leave();
     } finally {
