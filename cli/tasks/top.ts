@@ -10,6 +10,7 @@ import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-re
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { expectedNodeUsage, reclaimedResourceNames } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { diskBandwidth, networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
+import { sandboxOf } from '../../api/kinds/tasks/sandboxes.ts';
 import { gpuCount } from '../../api/kinds/tasks/task-accounting.ts';
 import { containerTotals, taskRequests, usageCeiling } from '../../api/kinds/tasks/task-request.ts';
 import type { SizedSpec } from '../../api/kinds/tasks/task-resources.ts';
@@ -209,18 +210,31 @@ function taskLines(metrics: Metrics, task: Task | undefined, options: TopOptions
   const all: Container[] = [...(task?.spec.containers ?? []), ...(task?.spec.initContainers ?? [])];
   const running = all.filter((container) => used.some((each) => each.name === container.name));
   const { resources } = task?.spec ?? {};
+  // The usage of a sandbox is reported for one container, but covers all of them and the runtime.
+  const sandbox = task && sandboxOf(task.spec.runtimeHandler) ? task.spec : undefined;
   const lead = options.allNamespaces ? [namespace, name] : [name];
   if (!options.containers) {
     const usage = sumAmounts(used.map((each) => each.usage));
     const gpus = metrics.gpus ?? (task && unmeasuredGpus(taskRequests(task.spec)));
-    return [{ name, usage, cells: [...lead, ...shares(usage, { containers: running, resources })], gpus }];
+    return [
+      {
+        name,
+        usage,
+        cells: [...lead, ...shares(usage, sandbox ?? { containers: running, resources })],
+        gpus,
+      },
+    ];
   }
   return used.map(({ name: container, usage }) => {
     const own = running.filter((each) => each.name === container);
     return {
       name,
       usage,
-      cells: [...lead, container, ...shares(usage, { containers: own, resources }, 'container')],
+      cells: [
+        ...lead,
+        container,
+        ...(sandbox ? shares(usage, sandbox) : shares(usage, { containers: own, resources }, 'container')),
+      ],
     };
   });
 }
@@ -228,11 +242,15 @@ function taskLines(metrics: Metrics, task: Task | undefined, options: TopOptions
 /** A task's limit also bounds each of its containers, but its request is not theirs. */
 function shares(usage: ResourceAmounts, spec: SizedSpec, of: 'task' | 'container' = 'task'): string[] {
   const requests = of === 'task' ? taskRequests(spec) : containerTotals(spec, 'requests');
-  return ['cpu', 'memory'].flatMap((resource) => [
-    amountText(resource, usage),
-    shareText(usage[resource], requests[resource]),
-    shareText(usage[resource], usageCeiling(spec, resource)),
-  ]);
+  const overhead = resourceAmounts(spec.overhead);
+  return ['cpu', 'memory'].flatMap((resource) => {
+    const ceiling = usageCeiling(spec, resource);
+    return [
+      amountText(resource, usage),
+      shareText(usage[resource], requests[resource]),
+      shareText(usage[resource], ceiling && ceiling + (overhead[resource] ?? 0)),
+    ];
+  });
 }
 
 async function readMetrics(client: Client, path: string, { name, options }: Selection): Promise<Metrics[]> {

@@ -1,6 +1,9 @@
 /** The fields of a task that a runtime with its own kernel cannot honour. Pure functions. */
 import type { Cause } from '../../meta/api-error.ts';
+import { resourceAmounts } from '../../meta/quantity.ts';
 import { forbidden } from '../causes.ts';
+import { wholeGpus } from '../nodes/gpus.ts';
+import { gpuMilli } from './devices.ts';
 import type { Container } from './task-container.ts';
 import type { TaskSpec } from './task-schema.ts';
 
@@ -18,6 +21,8 @@ export interface Sandbox {
   containerRestrictions(container: Container): Restriction[];
   /** Returns warnings about settings that work differently in the sandbox. */
   warnings(spec: TaskSpec, path: string): string[];
+  /** Returns the size to which the node must limit an emptyDir with `medium: Memory`, if the runtime needs one. */
+  memoryVolumeBytes?(spec: TaskSpec, name: string): number | undefined;
   /** Returns why the sandbox of a running task cannot follow a change of resources. */
   resizeProblem?(next: TaskSpec, old: TaskSpec): string | undefined;
 }
@@ -25,39 +30,57 @@ export interface Sandbox {
 export const noHostAccess = 'the sandbox has no access to the node';
 
 export function sandboxCauses(sandbox: Sandbox, spec: TaskSpec, path: string): Cause[] {
-  const causesOf = (restrictions: readonly Restriction[], owner: string): Cause[] =>
-    restrictions.flatMap(([field, isUsed, reason]) =>
-      isUsed ? [forbidden(`${owner}.${field}`, `not supported ${sandbox.place}: ${reason}`)] : [],
-    );
-  const ofTask: Restriction[] = [
+  const ofContainers = (['initContainers', 'containers', 'ephemeralContainers'] as const).flatMap((list) =>
+    (spec[list] ?? []).flatMap((container, index) =>
+      causesOf(sandbox, containerRestrictions(sandbox, container), `${path}.${list}[${index}]`),
+    ),
+  );
+  return [...causesOf(sandbox, taskRestrictions(sandbox, spec), path), ...ofContainers];
+}
+
+/** Returns why the sandbox cannot run one container of a task. */
+export function sandboxProblemOf(sandbox: Sandbox, task: TaskSpec, container: Container): string | undefined {
+  // An unset `hostNetwork` means true, and the sandbox would then take over the node's network interface.
+  const restrictions = [
+    ...taskRestrictions(sandbox, { hostNetwork: true, ...task }),
+    ...containerRestrictions(sandbox, container),
+  ];
+  return causesOf(sandbox, restrictions, 'spec')[0]?.message;
+}
+
+function causesOf({ place }: Sandbox, restrictions: readonly Restriction[], path: string): Cause[] {
+  return restrictions.flatMap(([field, isUsed, reason]) =>
+    isUsed ? [forbidden(`${path}.${field}`, `not supported ${place}: ${reason}`)] : [],
+  );
+}
+
+function taskRestrictions(sandbox: Sandbox, spec: TaskSpec): Restriction[] {
+  return [
     ['hostNetwork', spec.hostNetwork, 'the sandbox needs its own network; use a Service or a hostPort'],
     ['hostPID', spec.hostPID, noHostAccess],
     ['hostIPC', spec.hostIPC, noHostAccess],
     ...sandbox.taskRestrictions(spec),
   ];
-  const ofContainers = (['initContainers', 'containers', 'ephemeralContainers'] as const).flatMap((list) =>
-    (spec[list] ?? []).flatMap((container, index) =>
-      causesOf(containerRestrictions(sandbox, container), `${path}.${list}[${index}]`),
-    ),
-  );
-  return [...causesOf(ofTask, path), ...ofContainers];
-}
-
-/** Returns why the sandbox cannot run one container of a task. */
-export function sandboxProblemOf(sandbox: Sandbox, task: TaskSpec, container: Container): string | undefined {
-  const alone = { containers: [container], initContainers: [], ephemeralContainers: [] };
-  // An unset `hostNetwork` means true, and the sandbox would then take over the node's network interface.
-  return sandboxCauses(sandbox, { hostNetwork: true, ...task, ...alone }, 'spec')[0]?.message;
 }
 
 function containerRestrictions(
   sandbox: Sandbox,
   container: Container & { targetContainerName?: string },
 ): Restriction[] {
-  const { image, volumeMounts = [], lifecycle, startupProbe, livenessProbe, readinessProbe } = container;
+  const {
+    image,
+    resources,
+    volumeMounts = [],
+    lifecycle,
+    startupProbe,
+    livenessProbe,
+    readinessProbe,
+  } = container;
+  const amounts = resourceAmounts({ ...resources?.requests, ...resources?.limits });
   const hooks = { 'lifecycle.postStart': lifecycle?.postStart, 'lifecycle.preStop': lifecycle?.preStop };
   return [
     ['image', !image, "a container without an image uses the node's files; set an image"],
+    ['resources', wholeGpus(amounts) || amounts[gpuMilli], 'the sandbox cannot use the GPUs of the node'],
     ...sandbox.containerRestrictions(container),
     ['targetContainerName', container.targetContainerName, 'set shareProcessNamespace on the task instead'],
     ...volumeMounts.map(

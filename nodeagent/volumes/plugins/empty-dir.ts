@@ -1,5 +1,6 @@
 /** `emptyDir` volumes: a directory in the task's own directory, or a tmpfs mounted there. */
 import { chmod, chown, mkdir } from 'node:fs/promises';
+import { sandboxOf } from '../../../api/kinds/tasks/sandboxes.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import { mountTmpfs } from '../task-directory.ts';
 import { allowPropagation, openDirectory } from './mount-sources.ts';
@@ -10,7 +11,11 @@ export const emptyDir: VolumePlugin<'emptyDir'> = {
     open(volume, request) {
       const { medium, sizeLimit = '0' } = volume.source;
       if (medium !== 'Memory') return openTemporary(volume, request);
-      const bytes = resourceAmounts({ memory: sizeLimit })['memory'] ?? 0;
+      const { spec } = volume.record.task;
+      const bytes =
+        sandboxOf(spec.runtimeHandler)?.memoryVolumeBytes?.(spec, volume.name) ??
+        resourceAmounts({ memory: sizeLimit })['memory'] ??
+        0;
       return openTemporary(volume, request, bytes > 0 ? [`size=${bytes}`] : []);
     },
     needsHostUsers: () => false,

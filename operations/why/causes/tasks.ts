@@ -5,6 +5,7 @@ import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { Job, Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
 import { containerHealth, containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
 import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
+import { sandboxOf } from '../../../api/kinds/tasks/sandboxes.ts';
 import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import { claimNamesOf } from '../../../api/kinds/tasks/task-references.ts';
@@ -186,7 +187,10 @@ function adviceFor(container: FailingContainer, reason: string, graph: ObjectGra
 
 function memoryAdvice({ task, spec, status }: FailingContainer, graph: ObjectGraph): Partial<Cause> {
   const { amount: limit, isShared } = effectiveLimit(task.spec, spec, 'memory') ?? {};
-  const peak = status.peakMemory && `its peak usage was ${status.peakMemory}`;
+  const whose = sandboxOf(task.spec.runtimeHandler)
+    ? 'the peak usage of its whole sandbox'
+    : 'its peak usage';
+  const peak = status.peakMemory && `${whose} was ${status.peakMemory}`;
   if (limit === undefined)
     return {
       message: [peak ?? [], 'it has no limit, so set a memory request that covers its usage']

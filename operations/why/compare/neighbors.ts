@@ -40,7 +40,9 @@ const buildUpMs = 1800_000;
 
 export function neighborsOf({ tasks, servers, chain }: Subject, graph: ObjectGraph): Neighbor[] {
   const onPath = [...tasks, ...servers];
-  const jobs = new Set(onPath.map((task) => jobOf(task, graph) ?? task));
+  // Compare UIDs, because the object that the user named is not the one that a list returns.
+  const uids = new Set(onPath.map((task) => (jobOf(task, graph) ?? task).metadata.uid));
+  const isOnPath = ({ metadata }: Job | Task): boolean => uids.has(metadata.uid);
   const claims = new Set(onPath.flatMap(claimKeysOf));
   const isBatch = (runner: Job | Task): number =>
     Number(!isKind(runner, Job) || runner.spec.type === 'Batch');
@@ -50,14 +52,14 @@ export function neighborsOf({ tasks, servers, chain }: Subject, graph: ObjectGra
     ...graph.list(Job, place),
     ...graph.list(Task, place).filter((task) => !controllerOf(task)),
   ]
-    .filter((runner) => !jobs.has(runner))
+    .filter((runner) => !isOnPath(runner))
     .sort(newestFirst);
   const candidates = [...groupBy(runners, isBatch).values()].map((alike) =>
     alike.slice(0, maxExamined).flatMap((runner): Neighbor[] => {
       const all = isKind(runner, Job) ? graph.tasksOf(runner) : [runner];
       const own = all.toSorted((left, right) => Number(isLive(right)) - Number(isLive(left)));
       const connections = connectionsOf(own[0] ?? runner, [], graph).filter(
-        (each) => each.basis !== 'spec.after' && serversOf(each, graph).some((job) => jobs.has(job)),
+        (each) => each.basis !== 'spec.after' && serversOf(each, graph).some(isOnPath),
       );
       const shared = [
         ...new Set(connections.map(targetText)),

@@ -1,9 +1,10 @@
 // @module-tag release
 /** How tasks in virtual machines end, and what a guest cannot do to its node. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { tryOrUndefined } from '../../../lib/errors.ts';
+import { readIfExists } from '../../../nodeagent/cgroup/cgroup-files.ts';
 import { encryptedClass } from '../../kit/encrypted-class.ts';
 import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { nodeTraces } from '../node-traces.ts';
@@ -20,6 +21,12 @@ const claim = {
 describe('a task in a virtual machine', machinePrerequisites, () => {
   const { cluster, apply, output, expectContainers, inside, qemuOf, killAgent } =
     machineCluster('vm-failures');
+  async function virtiofsdOf(task: string): Promise<number> {
+    const own = readIfExists(`/proc/${await qemuOf(task)}/cgroup`);
+    const isDaemon = (pid: string): boolean =>
+      readIfExists(`/proc/${pid}/comm`) === 'virtiofsd\n' && readIfExists(`/proc/${pid}/cgroup`) === own;
+    return Number(readdirSync('/proc').find((name) => /^\d+$/.test(name) && isDaemon(name)));
+  }
   afterEach(async () => {
     await cluster.succeed('delete', 'pod', '--all');
     await eventuallyPasses(() => expect(nodeTraces(cluster, 'n1')).toEqual([]));
@@ -106,6 +113,36 @@ describe('a task in a virtual machine', machinePrerequisites, () => {
     await expectContainers('full', [{ ready: true, restartCount: 0 }]);
   });
 
+  it('survives full memory volumes, reports its usage as a whole, and forgets ended containers', async () => {
+    const volumeMounts = [
+      { name: 'files', mountPath: '/files' },
+      { name: 'shm', mountPath: '/dev/shm' },
+    ];
+    const volumes = [
+      { name: 'files', emptyDir: { medium: 'Memory', sizeLimit: '300Mi' } },
+      { name: 'shm', emptyDir: { medium: 'Memory', sizeLimit: '100Mi' } },
+    ];
+    const containers = [
+      shell('first', untilStopped, small),
+      shell('main', untilStopped, { ...memory('512Mi'), volumeMounts }),
+    ];
+    await apply('Pod', 'volumes', { spec: { containers, volumes } });
+    await expectContainers('volumes', [{ ready: true }, { ready: true }]);
+    const fill = 'for place in /files /dev/shm; do cat /dev/zero > $place/full; du -m $place/full; done';
+    expect(await inside('volumes/main', fill)).toBe('300\t/files/full\n100\t/dev/shm/full');
+    await eventuallyPasses(async () => expect(await output('top', 'task', 'volumes')).toMatch(/ [4-9]\d%$/));
+    await cluster.gantry(['exec', 'volumes', '-c', 'first', '--', 'kill', '1']);
+    await expectContainers('volumes', [
+      { ready: true, restartCount: 1 },
+      { ready: true, restartCount: 0 },
+    ]);
+    const descriptors = `/proc/${await virtiofsdOf('volumes')}/fd`;
+    const files = readdirSync(descriptors).map((name) =>
+      tryOrUndefined(() => readlinkSync(`${descriptors}/${name}`)),
+    );
+    expect(files.filter((file) => file?.endsWith('(deleted)') && !file.includes('memfd'))).toEqual([]);
+  });
+
   it('gets only its guest if it is privileged, and ends although that guest hangs', async () => {
     await cluster.succeed(
       'label',
@@ -137,14 +174,7 @@ describe('a task in a virtual machine', machinePrerequisites, () => {
   it('restarts if virtiofsd dies', async () => {
     await apply('Pod', 'files', { spec: { containers: [shell('main', untilStopped, small)] } });
     await expectContainers('files', [{ ready: true }]);
-    const cgroupsOf = (pid: number | string) => readFileSync(`/proc/${pid}/cgroup`, 'utf8');
-    const own = cgroupsOf(await qemuOf('files'));
-    const daemon = readdirSync('/proc').find((pid) =>
-      tryOrUndefined(
-        () => readFileSync(`/proc/${pid}/comm`, 'utf8') === 'virtiofsd\n' && cgroupsOf(pid) === own,
-      ),
-    );
-    process.kill(Number(daemon), 'SIGKILL');
+    process.kill(await virtiofsdOf('files'), 'SIGKILL');
     await expectContainers('files', [{ ready: true, restartCount: 1 }]);
   });
 

@@ -20,13 +20,14 @@ const container = {
   volumeMounts: [{ name: 'data', mountPath: '/var/lib/postgresql/data' }],
 };
 const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '400Mi' } } };
+const restarts = 'jsonpath={.status.containerStatuses[0].restartCount}';
 const startTimeoutMs = 300_000;
 
 describe('PostgreSQL in a virtual machine', {
   ...needs(program('qemu-system-x86_64'), program('pgbench')),
   timeout: 600_000,
 }, () => {
-  const { cluster, apply, qemuOf } = machineCluster('vm-postgresql');
+  const { cluster, apply, output, qemuOf } = machineCluster('vm-postgresql');
   const env = { PGHOST: '', PGUSER: 'postgres', PGPASSWORD: 'secret', PGCONNECT_TIMEOUT: '10' };
   const sql = async (query: string): Promise<string> =>
     (await execa('psql', ['-XAtc', query], { env })).stdout;
@@ -53,6 +54,10 @@ describe('PostgreSQL in a virtual machine', {
     await execa('pgbench', ['--initialize', '--quiet'], { env });
     await execa('pgbench', ['--no-vacuum', '--client=2', '--transactions=100'], { env });
     process.kill(await qemuOf('db-0'), 'SIGKILL');
+    await eventually(
+      'the container has restarted',
+      async () => (await output('get', 'task', 'db-0', '-o', restarts)) === '1',
+    );
     const balanced = '(select sum(abalance) from pgbench_accounts) = sum(delta)';
     const check = `select count(*), ${balanced} from pgbench_history`;
     expect(await eventually('PostgreSQL has recovered', () => sql(check), startTimeoutMs)).toBe('200|t');

@@ -46,6 +46,11 @@ test("a user's own handler named vm is an ordinary one", async () => {
 test.each<[object, string]>([
   [{ hostNetwork: true }, 'spec.hostNetwork'],
   [{ hostPID: true }, 'spec.hostPID'],
+  [{ volumes: [{ name: 'm', emptyDir: { medium: 'Memory', sizeLimit: '64Mi' } }] }, 'spec.volumes'],
+  [
+    { containers: [{ ...main, resources: { limits: { 'nvidia.com/gpu': '1' } } }] },
+    'containers[0].resources',
+  ],
   [{ volumes: [{ name: 'node', hostPath: { path: '/srv' } }] }, 'spec.volumes[0].hostPath'],
   [
     { containers: [{ ...main, livenessProbe: { tcpSocket: { host: 'localhost', port: 1 } } }] },
@@ -61,7 +66,7 @@ test('a container without a memory limit gets a warning that names its size', as
     ...inMachine,
     containers: [main, { name: 'b', image: 'busybox' }],
   });
-  expect(String(headers['warning'])).toMatch(/gets 1Gi.*set a memory limit on b/);
+  expect(String(headers['warning'])).toMatch(/here 1088Mi.*set a memory limit on b/);
 });
 
 test.each(bareTasks)("a $kind is resized only within its machine's size", async (maker) => {

@@ -14,6 +14,11 @@ const guest: HostFacts = {
   architecture: 'x64',
 };
 
+/** Returns the mounts whose files come from the node. The guest's own /dev/shm may take the place of a volume. */
+export function exportedMounts({ mounts, machine }: ContainerSpec): BindMount[] {
+  return mounts.filter(({ destination }) => destination !== '/dev/shm' || !machine?.sharedMemoryBytes);
+}
+
 /** `rootPath` and the sources of the spec's mounts are paths in the guest. */
 export function guestConfig(
   // The node applies the user namespace and the set of CPUs to the whole machine.

@@ -5,7 +5,6 @@
  * The containers share the namespaces in /run/task, whose network has the task's interface. They cannot reach the link
  * to the node, which stays in the guest's first namespace.
  */
-import { sharedMemoryBytes } from '../../../runtime.ts';
 import { controlLink, sharedPerl } from './control-protocol.ts';
 
 /** The paths in the guest that the node refers to. */
@@ -23,6 +22,7 @@ export const guestScript: string = String.raw`${sharedPerl}
 my ($adjtimex, $settimeofday, $gettimeofday, $mount, $umount2, $unshare) = (159, 164, 96, 165, 166, 272);
 my ($CLONE_NEWIPC, $CLONE_NEWPID, $PR_SET_CHILD_SUBREAPER, $TIOCSWINSZ) = (0x8000000, 0x20000000, 36, 0x5414);
 my ($MS_NOSUID_NODEV, $MNT_DETACH, $WNOHANG, $ADJ_OFFSET_SINGLESHOT, $AF_INET6, $SHUT_WR) = (6, 2, 1, 0x8001, 10, 1);
+my $shared_memory = $ENV{shared_memory};
 %ENV = (PATH => '/bin');
 
 sub mount_new {
@@ -188,6 +188,12 @@ sub relay_port {
   return 0;
 }
 
+# virtiofsd keeps a container's files open until the guest has unmounted them, and has dropped them from its cache.
+sub forget_container {
+  syscall($umount2, my $root = "${guestPaths.share}/containers/$_[0]/root", $MNT_DETACH);
+  write_file('/proc/sys/vm/drop_caches', 2);
+}
+
 sub answer {
   my ($node, $directory, $verb, @words) = @_;
   if ($verb eq 'clock') {
@@ -197,8 +203,7 @@ sub answer {
   return relay_port($node, @words) if $verb eq 'connect';
   return run_process($node, $directory, $verb, @words) if $verb eq 'create' || $verb eq 'exec';
   my $code = relay_output($node, start_runc(opened('<', "$directory/config.json"), $verb, @words));
-  # The node can free a container's files only after the guest has unmounted them.
-  syscall($umount2, my $files = "${guestPaths.share}/containers/$words[-1]/root", $MNT_DETACH) if $verb eq 'delete';
+  forget_container($words[-1]) if $verb eq 'delete';
   return $code;
 }
 
@@ -233,7 +238,7 @@ mount_new('devtmpfs', '/dev');
 mount_new('devpts', '/dev/pts');
 mount_new('tmpfs', '/dev/shm');
 mount_new('tmpfs', '/run', $MS_NOSUID_NODEV, 'mode=755');
-mount_new('tmpfs', '${guestPaths.sharedMemory}', $MS_NOSUID_NODEV, 'size=${sharedMemoryBytes}');
+mount_new('tmpfs', '${guestPaths.sharedMemory}', $MS_NOSUID_NODEV, "size=$shared_memory");
 write_file('/proc/self/oom_score_adj', -1000);
 my $pause = start_pause();
 symlink("/proc/$pause/ns", '${guestPaths.namespaces}') or die "symlink: $!\n";

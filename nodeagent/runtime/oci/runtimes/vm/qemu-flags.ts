@@ -1,6 +1,7 @@
 /** Builds QEMU's command line. */
 import type { MachineSize } from '../../../../../api/kinds/tasks/virtual-machine.ts';
 import { readIfExists } from '../../../../cgroup/cgroup-files.ts';
+import { sharedMemoryBytes as defaultSharedBytes } from '../../../runtime.ts';
 import type { GuestNetwork } from './guest-network.ts';
 import { exportTag } from './guest-system.ts';
 
@@ -11,12 +12,14 @@ const guestShare = 0.99;
 
 /** Returns the flags of a machine without devices. The last is the kernel's command line. `boot` has its files. */
 export function machineFlags(
-  { cpus, memoryBytes }: MachineSize,
+  { cpus, memoryBytes, sharedMemoryBytes = defaultSharedBytes }: MachineSize,
   { hasKvm, boot }: { hasKvm: boolean; boot: string },
 ): string[] {
   const memory = `${Math.ceil((memoryBytes * guestShare) / 2 ** 20) + guestOverheadMiB}M`;
   const kernelFlags = [
     'console=ttyS0 quiet panic=-1 reboot=t pci=off cryptomgr.notests no_timer_check',
+    // The kernel passes a setting that it does not know to process 1, as a variable.
+    `shared_memory=${sharedMemoryBytes}`,
     // Huge pages would make the node provide memory that the guest does not use.
     'transparent_hugepage=madvise',
     ...(hasKvm ? [] : emulatedKernelFlags()),

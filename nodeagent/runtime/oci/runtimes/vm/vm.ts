@@ -37,7 +37,7 @@ import {
   runThroughExec,
 } from '../container-runtime.ts';
 import { Runc } from '../runc.ts';
-import { guestConfig } from './guest-config.ts';
+import { exportedMounts, guestConfig } from './guest-config.ts';
 import { hypervisorSeccomp, hypervisorSpec, lastConsoleLines, prepareHypervisor } from './hypervisor.ts';
 import { findInstallation, usesKvm } from './installation.ts';
 import { SharedFiles } from './shared-files.ts';
@@ -88,7 +88,7 @@ class VirtualMachines extends Runc {
     const root = { source: inputs.rootPath };
     const { rootPath, mounts } = await new SharedFiles(directory).add(container.cid, {
       root,
-      mounts: spec.mounts,
+      mounts: exportedMounts(spec),
     });
     const { exitCode, stderr } = await this.#ask(container, ['clock'], { timeoutMs: bootTimeoutMs });
     if (exitCode === 0) return guestConfig({ ...spec, mounts }, { ...inputs, rootPath });

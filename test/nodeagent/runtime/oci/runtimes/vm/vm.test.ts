@@ -11,6 +11,10 @@ import { task } from '../../../../../kit/nodeagent-objects.ts';
 
 const gibibyte = 2 ** 30;
 const sized = (resources: object, more: object = {}) => ({ name: 'c', resources, ...more });
+const withMemoryVolume = (fields: object, ...paths: string[]) => ({
+  containers: [sized({}, { volumeMounts: paths.map((mountPath) => ({ name: 'm', mountPath })) })],
+  volumes: [{ name: 'm', emptyDir: { medium: 'Memory', ...fields } }],
+});
 const specOf = (spec: object) => task({ spec }).spec;
 
 it.each(Object.entries({ clientScript, guestScript }))('%s is strict Perl', async (_name, input) => {
@@ -19,6 +23,9 @@ it.each(Object.entries({ clientScript, guestScript }))('%s is strict Perl', asyn
 
 it.each<[object, object]>([
   [{ containers: [sized({})] }, { cpus: 1, memoryBytes: gibibyte }],
+  [withMemoryVolume({}, '/data'), { cpus: 1, memoryBytes: gibibyte - 103 * 2 ** 20 }],
+  [withMemoryVolume({ sizeLimit: '256Mi' }, '/dev/shm', '/data'), { cpus: 1, memoryBytes: 0.75 * gibibyte }],
+  [withMemoryVolume({}, '/dev/shm'), { cpus: 1, memoryBytes: gibibyte, sharedMemoryBytes: gibibyte }],
   [
     { resources: { limits: { cpu: '2', memory: '1Gi' } }, containers: [sized({}), sized({})] },
     { cpus: 2, memoryBytes: gibibyte },
