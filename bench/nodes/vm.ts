@@ -2,10 +2,8 @@
  * Measures the start time and the memory of tasks in emulated virtual machines, beside bare QEMU with the same kernel and
  * size, and beside the same tasks under runc. The contenders alternate. PostgreSQL starts on a claim that has its data.
  */
-import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { execa } from 'execa';
 import { Task } from '../../api/kinds/resources.ts';
 import { emulatedVmHandler } from '../../api/kinds/tasks/virtual-machine.ts';
@@ -21,10 +19,11 @@ import { gantry, type LocalCluster, onLocalCluster } from '../kit/local-cluster.
 import { proportionalBytes } from '../kit/process-usage.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
-const rounds = 5;
+const rounds = 3;
 const memoryBytes = 512 * 2 ** 20;
 /** A guest returns its free memory to the node after two seconds. */
 const settleMs = 4000;
+const polling = { clock: systemClock, intervalMs: 20, timeoutMs: 120_000 };
 
 interface Sample {
   seconds: number;
@@ -120,8 +119,7 @@ async function startTask(
   const { uid = '', name } = metadata;
   const log = join(home.directory, 'nodes/n1/logs', uid, 'main/0.log');
   const isReady = (): boolean => readIfExists(log).includes('ready to accept');
-  if (!(await poll(isReady, { clock: systemClock, intervalMs: 20, timeoutMs: 120_000 })))
-    throw new Error(`task ${name} did not start`);
+  if (!(await poll(isReady, polling))) throw new Error(`task ${name} did not start`);
   const seconds = (performance.now() - beganMs) / 1000;
   await sleep(systemClock, settleMs);
   // conmon and the relay are outside the task's cgroup, but have the task's ID in their arguments.
@@ -139,9 +137,12 @@ async function startBare(qemu: string, boot: string): Promise<Sample> {
   flags.push(`${flags.pop()} rdinit=/bin/busybox -- sh -c "echo ready; read line"`);
   const beganMs = performance.now();
   const machine = execa(qemu, flags, { reject: false, buffer: false, timeout: 120_000 });
-  const lines = createInterface({ input: machine.stdout });
-  const [line] = await once(lines, 'line');
-  if (line !== 'ready') throw new Error(`bare QEMU printed: ${line}`);
+  let output = '';
+  machine.stdout.on('data', (chunk: Buffer) => {
+    output += chunk;
+  });
+  if (!(await poll(() => /^ready/m.test(output), polling)))
+    throw new Error(`bare QEMU did not boot: ${output}`);
   const seconds = (performance.now() - beganMs) / 1000;
   await sleep(systemClock, settleMs);
   const bytes = proportionalBytes(machine.pid!);

@@ -17,7 +17,7 @@ export function machineFlags(
 ): string[] {
   const memory = `${Math.ceil((memoryBytes * guestShare) / 2 ** 20) + guestOverheadMiB}M`;
   const kernelFlags = [
-    'console=ttyS0 quiet panic=-1 reboot=t pci=off cryptomgr.notests no_timer_check',
+    'console=ttyS0 quiet panic=-1 reboot=t cryptomgr.notests no_timer_check',
     // The kernel passes a setting that it does not know to process 1, as a variable.
     `shared_memory=${sharedMemoryBytes}`,
     // Huge pages would make the node provide memory that the guest does not use.
