@@ -22,17 +22,18 @@ import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { type TaskSpecLocation, taskSpecsOf, workloadSpecsOf } from './job-specs.ts';
+import { applyLimitRanges } from './limit-ranges.ts';
 import { policyLabelsOf } from './namespace-policy.ts';
 
 /** Applies the RuntimeClass to a new task. Throws ApiError Forbidden. */
 export function admitRuntimeClass(call: Call, task: AnyObject): void {
   const spec = task.spec as TaskSpec;
-  const { runtimeClass, causes } = resolveClass(call, task, { spec, path: 'spec' });
+  const { runtimeClass, causes, warnings = [] } = resolveClass(call, task, { spec, path: 'spec' });
   if (runtimeClass) causes.push(...queueCauses(call, task, runtimeClass));
   if (causes.length > 0) throw forbiddenError(call, task, causes);
   if (!runtimeClass) return;
   applyClass(spec, runtimeClass);
-  call.warnings.push(...(sandboxOf(runtimeClass.handler)?.warnings(spec, 'spec') ?? []));
+  call.warnings.push(...warnings);
 }
 
 /** Returns the handler of an existing task. The object of a request may be a Pod, which has no such field. */
@@ -54,18 +55,19 @@ export function warnOfRuntimeClass(call: Call, object: AnyObject): void {
   const workloads = workloadSpecsOf(kind, object);
   const outcome = `no ${workloads.length > 0 ? 'pods' : 'tasks'} will be created`;
   for (const place of [...taskSpecsOf(kind, object), ...workloads]) {
-    const { runtimeClass, causes } = resolveClass(call, object, place);
+    const { causes, warnings = [] } = resolveClass(call, object, place);
     call.warnings.push(...causes.map((cause) => `${outcome}: ${causeText(cause)}`));
-    call.warnings.push(...(sandboxOf(runtimeClass?.handler)?.warnings(place.spec, place.path) ?? []));
+    call.warnings.push(...warnings);
   }
 }
 
 /** Finds the class of a spec, and the reasons why a task with that spec cannot be created. */
 function resolveClass(
-  { backend: { cache }, served }: Call,
+  call: Call,
   { metadata: { namespace = '' } }: AnyObject,
   { spec, path }: TaskSpecLocation,
-): { runtimeClass?: RuntimeClass; causes: Cause[] } {
+): { runtimeClass?: RuntimeClass; causes: Cause[]; warnings?: string[] } {
+  const [{ cache }, { served }] = [call.backend, call];
   const required = cache.kind(names.Namespace).get(namespace)?.fact(policyLabelsOf)[runtimeClassLabel];
   // The placeholder task of a Reservation never runs, so it does not get the namespace's required class.
   const name = spec.runtimeClassName || (spec.reservation === undefined ? required : undefined);
@@ -78,13 +80,25 @@ function resolveClass(
   const classes = cache.kind(names.RuntimeClass);
   const runtimeClass = classes.get(name)?.parse<RuntimeClass>();
   const [invalid] = runtimeClass ? runtimeClassCauses(runtimeClass) : [];
-  if (runtimeClass && !invalid) return { runtimeClass, causes: conflicts({ spec, path }, runtimeClass) };
+  if (runtimeClass && !invalid) {
+    const sandbox = sandboxOf(runtimeClass.handler);
+    const limited = sandbox ? withDefaultLimits(call, { namespace, spec }) : spec;
+    const warnings = sandbox?.warnings(limited, path) ?? [];
+    return { runtimeClass, causes: conflicts({ spec: limited, path }, runtimeClass), warnings };
+  }
   const problem = invalid
     ? `is invalid: ${causeText(invalid)}`
     : `not found; available classes: ${classes.keys.join(', ') || 'none'}`;
   const origin = name === required ? `; the namespace's label ${runtimeClassLabel} requires it` : '';
   const message = `RuntimeClass ${JSON.stringify(name)} ${problem}${origin}`;
   return { causes: [{ field: `${path}.runtimeClassName`, message }] };
+}
+
+/** A sandbox's size depends on the limits that the namespace's LimitRanges add in a later step of admission. */
+function withDefaultLimits(call: Call, { namespace, spec }: { namespace: string; spec: TaskSpec }): TaskSpec {
+  const copy = structuredClone(spec);
+  applyLimitRanges(call, { metadata: { namespace, name: '' }, spec: copy }, 'spec');
+  return copy;
 }
 
 function conflicts({ spec, path }: TaskSpecLocation, runtimeClass: RuntimeClass): Cause[] {

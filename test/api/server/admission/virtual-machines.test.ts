@@ -1,7 +1,7 @@
 /** What admission does for tasks that run in virtual machines. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestServer } from '../test-server.ts';
-import { bareTasks, Team } from './task-makers.ts';
+import { bareTasks, gantryKinds, kubernetesKinds, Team } from './task-makers.ts';
 
 const classes = '/apis/node.k8s.io/v1/runtimeclasses';
 const main = { name: 'main', image: 'busybox', resources: { limits: { cpu: '500m', memory: '64Mi' } } };
@@ -10,6 +10,7 @@ const pod = bareTasks[1]!;
 
 let server: TestServer;
 let team: Team;
+let serial = 0;
 beforeAll(async () => {
   server = await TestServer.start();
   await server.post(classes, { metadata: { name: 'vm' }, handler: 'gantry-vm' });
@@ -82,3 +83,19 @@ test.each(bareTasks)("a $kind is resized only within its machine's size", async 
     expect((await resize(limits)).body.message).toContain('cannot change its memory or its number of CPUs');
   expect((await resize({ cpu: '1' })).status).toBe(200);
 });
+
+test.each([...bareTasks, ...gantryKinds, ...kubernetesKinds])(
+  "a $kind is sized with a LimitRange's defaults",
+  async (maker) => {
+    const limited = await Team.create(server, { name: `limited-${serial++}`, labels: {} });
+    await server.post(`/api/v1/namespaces/${limited.name}/limitranges`, {
+      metadata: { name: 'large' },
+      spec: { limits: [{ type: 'Container', default: { memory: '4Gi' } }] },
+    });
+    const volumes = [{ name: 'm', emptyDir: { medium: 'Memory', sizeLimit: '3Gi' } }];
+    const containers = [{ name: 'main', image: 'busybox' }];
+    const { status, headers } = await limited.make(maker, { runtimeClassName: 'vm', containers, volumes });
+    expect([status, String(headers['warning'])]).toEqual([201, expect.stringContaining('so that has 1Gi')]);
+    expect(String(headers['warning'])).not.toContain('set a memory limit');
+  },
+);
