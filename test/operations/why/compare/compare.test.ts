@@ -371,3 +371,36 @@ test('a task that waits for a node is traced to the job that preempted its prede
     origin: { name: 'worker' },
   });
 });
+
+test('a failed task without a job is not suspected of harming its own claim', async () => {
+  await shop.apply(
+    '{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}',
+    '{apiVersion: v1, kind: Pod, metadata: {name: alone}, spec: {containers: [{name: main, image: busybox, volumeMounts: [{name: data, mountPath: /data}]}], volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]}}',
+  );
+  await shop.report(Node, 'n1', {
+    volumeDirectory: '/volumes',
+    allocatable: { 'ephemeral-storage': '100Gi' },
+  });
+  await shop.cluster.client.commit({
+    mode: 'AllOrNothing',
+    binds: [{ namespace: 'default', name: 'alone', node: 'n1' }],
+  });
+  const now = timestamp(shop.cluster.clock.now());
+  const state = { terminated: { exitCode: 137, reason: 'Error', startedAt: now, finishedAt: now } };
+  await shop.report(Task, 'alone', {
+    phase: 'Running',
+    startTime: now,
+    conditions: [{ type: 'Ready', status: 'False', lastTransitionTime: now }],
+    containerStatuses: [
+      {
+        name: 'main',
+        ready: false,
+        restartCount: 1,
+        state: { waiting: { reason: 'CrashLoopBackOff' } },
+        lastState: state,
+      },
+    ],
+  });
+  for (const type of ['pod', 'task'])
+    expect(await shop.gantry(`why ${type}/alone -o json`)).not.toContain('also uses');
+});
