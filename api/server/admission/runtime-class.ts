@@ -64,10 +64,14 @@ export function warnOfRuntimeClass(call: Call, object: AnyObject): void {
 /** Finds the class of a spec, and the reasons why a task with that spec cannot be created. */
 function resolveClass(
   call: Call,
-  { metadata: { namespace = '' } }: AnyObject,
+  object: AnyObject,
   { spec, path }: TaskSpecLocation,
 ): { runtimeClass?: RuntimeClass; causes: Cause[]; warnings?: string[] } {
-  const [{ cache }, { served }] = [call.backend, call];
+  const {
+    backend: { cache },
+    served,
+  } = call;
+  const { namespace = '' } = object.metadata;
   const required = cache.kind(names.Namespace).get(namespace)?.fact(policyLabelsOf)[runtimeClassLabel];
   // The placeholder task of a Reservation never runs, so it does not get the namespace's required class.
   const name = spec.runtimeClassName || (spec.reservation === undefined ? required : undefined);
@@ -82,7 +86,7 @@ function resolveClass(
   const [invalid] = runtimeClass ? runtimeClassCauses(runtimeClass) : [];
   if (runtimeClass && !invalid) {
     const sandbox = sandboxOf(runtimeClass.handler);
-    const limited = sandbox ? withDefaultLimits(call, { namespace, spec }) : spec;
+    const limited = sandbox ? withDefaultLimits(call, object, spec) : spec;
     const warnings = sandbox?.warnings(limited, path) ?? [];
     return { runtimeClass, causes: conflicts({ spec: limited, path }, runtimeClass), warnings };
   }
@@ -95,9 +99,9 @@ function resolveClass(
 }
 
 /** A sandbox's size depends on the limits that the namespace's LimitRanges add in a later step of admission. */
-function withDefaultLimits(call: Call, { namespace, spec }: { namespace: string; spec: TaskSpec }): TaskSpec {
+function withDefaultLimits(call: Call, object: AnyObject, spec: TaskSpec): TaskSpec {
   const copy = structuredClone(spec);
-  applyLimitRanges(call, { metadata: { namespace, name: '' }, spec: copy }, 'spec');
+  applyLimitRanges(call, { ...object, metadata: { ...object.metadata }, spec: copy }, 'spec');
   return copy;
 }
 
