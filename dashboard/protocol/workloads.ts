@@ -42,7 +42,7 @@ export function workloadKindText(workload: AnyObject): string {
   return workload.kind === 'Job' ? 'Job (batch/v1)' : workload.kind;
 }
 
-export type TemplateSpec = Pick<Task['spec'], 'containers' | 'initContainers' | 'volumes'>;
+export type TemplateSpec = Pick<Task['spec'], 'containers' | 'initContainers' | 'resources' | 'volumes'>;
 
 /** Returns the task template of a workload or cron job, and undefined for other objects. */
 export function templateOf(object: AnyObject): TemplateSpec | undefined {
