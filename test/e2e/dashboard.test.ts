@@ -505,4 +505,6 @@ it('says that it is disconnected while the API server is down, and then catches 
   await link('search').waitFor();
   await cluster.succeed('delete', 'job/search', '--wait=false');
   await link('search').waitFor({ state: 'detached' });
+  // The previous test's navigation fetches the kinds up to half a second later, which can be during the outage.
+  expect(errors.splice(0).filter((error) => !/status of 503 .*\/kinds$/.test(error))).toEqual([]);
 });
