@@ -362,7 +362,7 @@ export const machineRows: readonly CommandRow[] = [
       },
       ...directoryFlags,
     ],
-    examples: '  gantry upgrade\n  gantry upgrade --to ./gantry-0.2.0-linux-x64.tar.gz --at-once 20',
+    examples: '  gantry upgrade\n  gantry upgrade --to ./gantry-0.3.0-linux-x64.tar.gz --at-once 20',
     load: async () => (await import('./commands/machine.ts')).upgrade,
   },
   {

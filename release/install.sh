@@ -11,7 +11,7 @@ Usage: install.sh [OPTIONS] [COMMAND...]
 Installs Gantry. A COMMAND such as "server" or "join HOST --token TOKEN" is then run as "gantry COMMAND".
 
   --from PLACE      the release archive, or the directory or URL that has it (default: the directory of this script)
-  --version NUMBER  the version to take from PLACE, such as 0.2.0 (default: the only one there)
+  --version NUMBER  the version to take from PLACE, such as 0.3.0 (default: the only one there)
   --sha256 DIGEST   the archive's checksum (default: the one in the file SHA256SUMS beside the archive)
   --prefix DIR      where to install (default: /usr/local for root, and ~/.local for other users)
   --remove          remove Gantry; the data of volumes stays

@@ -9,7 +9,7 @@ declare const GANTRY_BUILD: string | undefined;
 /** The commit of the checkout when it was built, followed by `-dirty` if files had been changed. Empty without Git. */
 declare const GANTRY_COMMIT: string | undefined;
 
-export const gantryVersion = '0.2.0';
+export const gantryVersion = '0.3.0';
 
 /**
  * The Kubernetes minor version that Gantry is compatible with. Gantry serves all API kinds and versions of

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { gantryVersion } from '../../../api/kinds/version.ts';
 import { succeeds } from '../../../lib/succeeds.ts';
 import { eventuallyPasses } from '../../kit/eventually.ts';
 import { needs, root } from '../../kit/prerequisites.ts';
@@ -107,9 +108,8 @@ describe('three servers of 0.1.0', { ...needs(root, hasHistory), timeout: 1_200_
       `during the upgrade: ${pages.length} requests, ${written.length} writes, ${refused} failed writes`,
     );
     expect(stderr).toBe('');
-    expect(stdout).toMatch(
-      / \(0\.2\.0\)\n[\s\S]*ra1 runs .*\nra2 runs .*\nra3 runs .*\nall machines run 0\.2\.0/,
-    );
+    expect(stdout).toMatch(/ \(0\.2\.0\)\n[\s\S]*ra1 runs .*\nra2 runs .*\nra3 runs .*\nall machines run/);
+    expect(stdout).toContain(`all machines run ${gantryVersion}`);
     expect(await tasks()).toBe(before);
     expect(new Set(pages)).toEqual(new Set(['hello']));
     expect(written.length).toBeGreaterThan(10);
@@ -117,7 +117,7 @@ describe('three servers of 0.1.0', { ...needs(root, hasHistory), timeout: 1_200_
     expect(stored).toEqual(expect.arrayContaining(written));
     for (const machine of servers)
       for (const program of programsOf(machine))
-        expect(program).toMatch(/releases\/0\.2\.0\+\w+\/dist\/engines\/bin\/(node|etcd)$/);
+        expect(program).toMatch(new RegExp(`releases/${gantryVersion}\\+\\w+/dist/engines/bin/(node|etcd)$`));
   });
 
   it('have nothing to do when the command runs again', async () => {
@@ -160,13 +160,13 @@ it("the command of 0.1.0 upgrades to the archive, and the archive's command then
   machine.command = await previousRelease();
   await machine.run('server', '--node-name', machine.name);
   expect((await machine.run('upgrade', '--to', join(artifacts, archiveName))).stdout).toContain(
-    'all machines run 0.2.0',
+    `all machines run ${gantryVersion}`,
   );
   expect(programsOf(machine).join()).not.toContain('engines');
 
   await execa('sh', [join(artifacts, 'install.sh'), '--prefix', machine.directory]);
   machine.command = [join(machine.directory, 'bin/gantry')];
-  expect((await machine.run('upgrade')).stdout).toContain('ra4 runs 0.2.0');
+  expect((await machine.run('upgrade')).stdout).toContain(`ra4 runs ${gantryVersion}`);
   for (const program of programsOf(machine)) expect(program).toContain('/dist/engines/bin/');
   await machine.gantry('doctor', '--test');
 });
