@@ -265,7 +265,9 @@ class Drain {
     }
     for (const task of next.tasks) {
       if (!this.#terminated.has(uidOf(task)) && this.#isDue(task)) await this.#evictOrDelete(task);
-      if (nowMs >= this.#band.endMs) this.#late.add(uidOf(task));
+      // A task whose deletion met a conflict needs another attempt.
+      const isStopping = this.#terminated.has(uidOf(task)) || task.metadata.deletionTimestamp !== undefined;
+      if (isStopping && nowMs >= this.#band.endMs) this.#late.add(uidOf(task));
     }
   }
 
@@ -305,8 +307,15 @@ class Drain {
     const isUrgent = this.#isUrgent(task);
     const graceSeconds = Math.max(1, Math.floor(Math.min(ownMs, leftMs) / 1000));
     const options = { gracePeriodSeconds: graceSeconds, preconditions: { uid: uidOf(task) } };
+    // A task that has succeeded since the last list must stay, so that its job does not run it again.
+    const preconditions = { resourceVersion: task.metadata.resourceVersion };
     try {
-      if (isUrgent) await this.#context.client.delete(Task, task.metadata, { ...options, cause: 'Drained' });
+      if (isUrgent)
+        await this.#context.client.delete(Task, task.metadata, {
+          ...options,
+          preconditions,
+          cause: 'Drained',
+        });
       else if ((await this.#evict(task, options)) === 'leaving') return await this.#follow(task);
       this.#terminated.add(uidOf(task));
       this.#context.onEvent({
@@ -315,7 +324,7 @@ class Drain {
         band: this.#band.name,
       });
     } catch (error) {
-      // The task was deleted or replaced by another with the same name, so it is no longer on the node.
+      // The task is gone or has changed. The next list shows whether it is still on the node.
       if (hasReason(error, 'NotFound', 'Conflict')) return;
       if (!hasReason(error, 'TooManyRequests')) throw error;
       this.#refused(task, error.message);

@@ -26,7 +26,11 @@ import type { Change } from '../writes/proposal.ts';
 import { deleteBody } from './body.ts';
 import { deletedResponse } from './deleted-response.ts';
 
-type DeleteParameters = ReturnType<typeof deleteParameters> & { guard?: Guard };
+type DeleteParameters = ReturnType<typeof deleteParameters> & {
+  guard?: Guard;
+  /** Sees the version of the object that would be deleted, and throws to refuse the deletion. */
+  check?: (object: AnyObject) => void;
+};
 
 export async function deleteObject(call: Call): Promise<ApiResponse> {
   const parameters = deleteParameters(call.query, deleteBody(call));
@@ -121,6 +125,7 @@ function decideDelete(call: Call, current: CachedObject, parameters: DeleteParam
   const { cache, clock } = call.backend;
   const old = current.parse();
   checkDeletion(call, old, parameters);
+  parameters.check?.(old);
   const next = markDeleted(kind, old, withGrace(call, parameters), clock.now());
   if (isDoneDeleting(next)) return { type: 'remove', old };
   if (parameters.cause && old.metadata.deletionTimestamp === undefined)

@@ -34,6 +34,7 @@ import type { CachedObject } from '../objects/cached-object.ts';
 import type { Change } from '../writes/proposal.ts';
 import { jsonBody } from './body.ts';
 import { checkDeletion, deleteOne } from './delete.ts';
+import { refuseUnrecordedSuccess } from './unrecorded-success.ts';
 
 type Parameters = ReturnType<typeof deleteParameters>;
 
@@ -44,7 +45,7 @@ interface EvictionBody {
 
 /**
  * Evicts a task. Throws ApiError BadRequest, NotFound or Conflict, or TooManyRequests if a disruption budget
- * would be violated.
+ * would be violated or the task's success would be lost.
  */
 export async function evict(call: Call): Promise<ApiResponse> {
   const body = evictionOf(call);
@@ -63,8 +64,9 @@ export async function evict(call: Call): Promise<ApiResponse> {
       message: 'the eviction was accepted; the task will terminate when its replacement is ready',
     });
   const before = cache.kind(names.Task).get(key)?.parse() as Task | undefined;
+  const check = (task: AnyObject) => refuseUnrecordedSuccess(task as Task, cache);
   await disruptions.keep([{ key, overrides: false }], (guard) =>
-    deleteOne(call, key, { ...parameters, guard, cause: parameters.cause ?? 'Evicted' }),
+    deleteOne(call, key, { ...parameters, guard, check, cause: parameters.cause ?? 'Evicted' }),
   );
   if (before && !parameters.dryRun) await recordEvictionEvent(call, before, reasonIn(body));
   return jsonResponse(201, answer);

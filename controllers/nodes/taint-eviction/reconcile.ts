@@ -67,11 +67,11 @@ async function evict(task: Task, message: string, { client, clock, events }: Con
   const reason = 'DeletionByTaintManager';
   const condition = { type: disruptionCondition, status: 'True', reason, message } as const;
   const conditions = withCondition(task.status.conditions, condition, clock.now());
-  await client.updateStatus(Task, {
+  const { metadata } = await client.updateStatus(Task, {
     ...task,
     status: { ...task.status, reason, message, conditions },
   });
   events.record(task, { type: 'Normal', reason: 'TaintManagerEviction', message });
-  const { uid } = task.metadata;
-  await client.delete(Task, task.metadata, { preconditions: { uid } });
+  // A task that has succeeded meanwhile must stay, so that its job does not run it again.
+  await client.delete(Task, metadata, { preconditions: { resourceVersion: metadata.resourceVersion } });
 }

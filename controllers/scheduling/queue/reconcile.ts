@@ -389,7 +389,11 @@ function releaseOf({ metadata }: Task): Write {
   };
 }
 
+/** The deletion fails if the task has changed: it may have succeeded, and its job would then run it again. */
 function deletionOf({ metadata }: Task): Write {
-  const options = { preconditions: { uid: metadata.uid ?? '' }, cause: 'Preempted' } as const;
+  const options = {
+    preconditions: { resourceVersion: metadata.resourceVersion ?? '' },
+    cause: 'Preempted',
+  } as const;
   return { verb: 'delete', resource: Task as Resource<KubeObject>, key: metadata, options };
 }

@@ -6,6 +6,7 @@
  * create fails with AlreadyExists, and deletes have a uid precondition.
  */
 
+import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { orphanedWorkloads } from '../../../api/kinds/jobs/orphaned-pods.ts';
 import { annotatedWorkload } from '../../../api/kinds/pods/pod-owner.ts';
 import { Job, type Resource, Task } from '../../../api/kinds/resources.ts';
@@ -196,12 +197,11 @@ async function deleteTask(
   const { reason } = deletion;
   const { metadata } = deletion.task;
   const { uid, resourceVersion } = metadata;
+  // The deletion must fail if an unreachable node has just recovered, or if a batch task has just succeeded.
+  const mustBeUnchanged = reason === 'Lost' || (job.spec.type === 'Batch' && !isFinished(job));
   const preconditions: DeleteParameters['preconditions'] = {
     ...(uid === undefined ? {} : { uid }),
-    // If the task is deleted because its node is unreachable, add a resourceVersion precondition. The node
-    // may have just recovered and updated the task's status. The precondition makes the deletion fail in that
-    // case.
-    ...(reason === 'Lost' && resourceVersion !== undefined ? { resourceVersion } : {}),
+    ...(mustBeUnchanged && resourceVersion !== undefined ? { resourceVersion } : {}),
   };
   try {
     const atOnce = reason === 'Fenced' ? { gracePeriodSeconds: 0 } : {};
