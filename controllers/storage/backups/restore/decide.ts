@@ -205,17 +205,22 @@ function replace(
   if (isLarger && !claim.status.allocatedResources)
     return { do: 'charge', claim, capacity: to.spec.capacity, state: stopping };
   if (holder === undefined) return { do: 'hold', claim, state: stopping };
-  if (holder !== holderFor(restore)) return report('Switching', 'Waiting', `the claim is held by ${holder}`);
+  if (holder !== holderFor(restore))
+    return unreachableUser(users) ?? report('Switching', 'Waiting', `the claim is held by ${holder}`);
   const tasks = users.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   if (tasks.length > 0) return { do: 'stop', tasks, state: stopping };
-  const { metadata, spec } = users.find(({ status }) => status.phase === 'Unknown') ?? {};
-  if (metadata) {
-    const message = `task ${metadata.name} may still run on node ${spec?.nodeName}, which is unreachable; if the machine is gone, run 'gantry remove ${spec?.nodeName}'`;
-    return report('Switching', 'NodeUnreachable', message);
-  }
-  if (users.length > 0) return { do: 'report', state: stopping };
+  if (users.length > 0) return unreachableUser(users) ?? { do: 'report', state: stopping };
   const message = `the claim now has volume ${to.metadata.name}, with the data of backup ${restore.spec.backupName}${oldVolumeNote(change)}`;
   return { do: 'switch', change, staging, state: { phase: 'Completed', reason: 'Restored', message } };
+}
+
+/** Reports a task of the claim that cannot be stopped, because its node is unreachable. */
+function unreachableUser(users: readonly Task[]): RestoreStep | undefined {
+  const task = users.find(({ status }) => status.phase === 'Unknown');
+  if (!task) return undefined;
+  const node = task.spec.nodeName;
+  const message = `task ${task.metadata.name} may still run on node ${node}, which is unreachable; if the machine is gone, run 'gantry remove ${node}'`;
+  return report('Switching', nodeUnreachableReason, message);
 }
 
 function oldVolumeNote(change: ClaimSwitch): string {
