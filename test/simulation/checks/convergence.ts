@@ -60,12 +60,21 @@ function* operations(world: World): Findings {
       )
     );
   };
+  // A maintenance must wait for the budget of a job that a bad image or a full queue keeps short of tasks.
+  const awaitsBrokenJob = (maintenance: NodeMaintenance): boolean => {
+    const { reason, message = '' } = reportedHealth(world)(maintenance) ?? {};
+    const jobs = [...message.matchAll(/budget \(job (\S+)\)/g)].map(([, key]) => objects.get(Job, key!));
+    const isBroken = (job: Job | undefined) => job && reportedHealth(world)(job)?.state !== 'Healthy';
+    return reason === 'Blocked' && jobs.length > 0 && jobs.every(isBroken);
+  };
   const open = [
     ...objects.list(VolumeMove).filter((move) => !isMoveFinished(move)),
     ...[...objects.list(VolumeBackup), ...objects.list(VolumeRestore)].filter(
       (one) => !hasEnded(one) && !isBlocked(one),
     ),
-    ...objects.list(NodeMaintenance).filter(({ status }) => status.phase !== 'Complete'),
+    ...objects
+      .list(NodeMaintenance)
+      .filter((one) => one.status.phase !== 'Complete' && !awaitsBrokenJob(one)),
   ];
   for (const object of open) yield [object.kind, `${withHealth(world, object)} does not end`];
 }
