@@ -4,12 +4,16 @@
  * with its own key.
  */
 import { someNames } from '../../../lib/name-list.ts';
+import { names } from '../../kinds/names.ts';
+import type { PersistentVolume, VolumeSnapshotContent } from '../../kinds/resources.ts';
+import { volumeNameOfKey } from '../../kinds/storage/encrypted-volume.ts';
+import { holdsSnapshot } from '../../kinds/storage/volume-names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backup, BackupEntry } from '../../meta/backup-file.ts';
 import { encryptionKeyIdOf } from '../../meta/encryption-header.ts';
 import type { RestoreChange } from '../../meta/restore-report.ts';
 import type { Backend } from '../call.ts';
-import { registryPrefix } from '../objects/keys.ts';
+import { registryPrefix, storeKey } from '../objects/keys.ts';
 import { isMachineRecord } from './machine-records.ts';
 
 export interface DecryptOptions {
@@ -36,9 +40,7 @@ export async function decryptEntries(
   { entries: all, ...head }: Backup,
   { withoutSecrets, namespace }: DecryptOptions,
 ): Promise<DecryptedBackup> {
-  const isNeeded = ({ key, value }: BackupEntry): boolean =>
-    namespace === undefined || encryptionKeyIdOf(value) === undefined || key.split('/').at(-2) === namespace;
-  const entries = all.filter(isNeeded);
+  const entries = namespace === undefined ? all : entriesFor(namespace, all);
   const sealed = entries.flatMap(({ value }) => encryptionKeyIdOf(value) ?? []);
   await secretKeys?.find([...new Set(sealed)]);
   const opened = entries.map(({ key, value }) => ({ key, value: openedBy(secretKeys, { key, value }) }));
@@ -51,6 +53,26 @@ export async function decryptEntries(
     entries: [...opened.filter((entry): entry is BackupEntry => entry.value !== undefined), ...kept],
     skipped: undecryptable.filter(({ key }) => !isMachineRecord(key, true)).map(skippedSecret),
   };
+}
+
+/** Leaves out the encrypted entries of other namespaces, but not the keys of this namespace's volumes. */
+function entriesFor(namespace: string, all: readonly BackupEntry[]): BackupEntry[] {
+  const values = new Map(all.map(({ key, value }) => [key, value]));
+  const read = <T>(key: string): T | undefined =>
+    JSON.parse(values.get(key)?.toString() ?? 'null') ?? undefined;
+  const namespaceOfVolume = (name: string): string | undefined => {
+    const volume = read<PersistentVolume>(storeKey(names.PersistentVolume, name));
+    const holder = volume?.spec.claimRef;
+    if (!volume || !holdsSnapshot(volume)) return holder?.namespace;
+    const content = read<VolumeSnapshotContent>(storeKey(names.VolumeSnapshotContent, holder?.name ?? ''));
+    return content?.spec.volumeSnapshotRef.namespace;
+  };
+  return all.filter(({ key, value }) => {
+    const [own, name = ''] = key.split('/').slice(-2);
+    if (encryptionKeyIdOf(value) === undefined || own === namespace) return true;
+    const volume = volumeNameOfKey({ namespace: own, name });
+    return volume !== undefined && namespaceOfVolume(volume) === namespace;
+  });
 }
 
 function skippedSecret({ key, value }: BackupEntry): RestoreChange {

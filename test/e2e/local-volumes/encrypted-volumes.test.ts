@@ -207,6 +207,8 @@ describe('an encrypted volume', needs(program('restic'), program('mkfs.ext4')), 
     await cluster.succeed('delete', 'namespace/probe', `pv/${volumeName}`);
     await system.output('delete', 'secret', secret!.metadata.name);
     await cluster.succeed('restore', onDisk('retained.backup'), '--namespace', 'shop', '--yes');
+    // The volume is still unlocked, so its data alone would not show that the key is back.
+    expect((await system.get<Secret>('secret', secret!.metadata.name)).data).toEqual(secret!.data);
     await expectData();
     expect((await claim()).spec.volumeName).toBe(volumeName);
   });

@@ -3,11 +3,13 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { names } from '../../../../api/kinds/names.ts';
 import { decryptEntries } from '../../../../api/server/backup/decrypt-entries.ts';
 import { EncryptedStore } from '../../../../api/server/encryption/encrypted-store.ts';
 import { encryptValue, newSecretKey } from '../../../../api/server/encryption/encrypted-value.ts';
 import { printKeys, writeKeyFile } from '../../../../api/server/encryption/key-file.ts';
 import { KeyRing } from '../../../../api/server/encryption/key-ring.ts';
+import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { readVersion } from '../../../../api/server/writes/versions.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
@@ -326,6 +328,33 @@ it('a restore skips Secret history that it cannot decrypt, but fails on a curren
   const past = sealed('/versions/core/secrets/default/db/1');
   expect((await open(config, past)).entries).toEqual([config]);
   await expect(open(config, past, sealed(`${place}db`))).rejects.toThrow('(default/db)');
+});
+
+it("the restore of a namespace decrypts the keys of its volumes and snapshots, and no other namespace's", async () => {
+  const ring = new KeyRing();
+  const secretKey = await ring.make();
+  const plain = (key: string, object: object) => ({ key, value: Buffer.from(JSON.stringify(object)) });
+  const volume = (name: string, claimRef: object) => {
+    const key = storeKey(names.Secret, `kube-system/volume-key-${name}-0123abcd`);
+    return [
+      plain(storeKey(names.PersistentVolume, name), { metadata: { name }, spec: { claimRef } }),
+      { key, value: encryptValue(secretKey, key, Buffer.from(`key of ${name}`)) },
+    ];
+  };
+  const entries = [
+    ...volume('ours', { namespace: 'shop', name: 'data' }),
+    ...volume('theirs', { namespace: 'blog', name: 'data' }),
+    ...volume('copy', { kind: 'VolumeSnapshotContent', name: 'content' }),
+    plain(storeKey(names.VolumeSnapshotContent, 'content'), {
+      spec: { volumeSnapshotRef: { namespace: 'shop' } },
+    }),
+  ];
+  const options = { withoutSecrets: false, namespace: 'shop' };
+  const sealed = new EncryptedStore(store, { keys: ring, logger: silentLogger });
+  const secretKeys = { find: async () => {}, tryOpen: sealed.tryOpen.bind(sealed) };
+  const opened = await decryptEntries({ store, secretKeys } as never, { entries } as never, options);
+  const secrets = opened.entries.filter(({ key }) => key.includes('/secrets/'));
+  expect(secrets.map(({ value }) => value.toString())).toEqual(['key of ours', 'key of copy']);
 });
 
 it('an exception in a watch handler after a key lookup is reported to that watcher', async () => {
