@@ -90,6 +90,17 @@ it('is unreadable after a reboot, until an agent has fetched its key', async () 
   expect(rows()).toBe('precious');
 });
 
+it('opens an image that version 0.3.0 has written', async () => {
+  await define('8Mi');
+  await execa('tar', ['-xzf', join(import.meta.dirname, 'released-encrypted.tar.gz'), '-C', rootDirectory]);
+  await client.create(Secret, {
+    metadata: secretKey,
+    data: { key: Buffer.alloc(64, 'sample').toString('base64') },
+  });
+  await agent().open(path);
+  expect(rows()).toBe('precious');
+});
+
 it('says that its key is missing or wrong, and has its data once the key is back', async () => {
   await written();
   await reboot();
