@@ -84,7 +84,7 @@ function withSizeCheck(status: BackupStatus, nowMs: number): BackupStatus {
   const { restoreBytes = 0, claim: { storage } = { storage: '0' } } = status;
   const neededBytes = restoredVolumeBytes({ status }, wholeUnits(storage));
   if (neededBytes === wholeUnits(storage)) return status;
-  const message = `the restored files take ${formatMebibytes(restoreBytes)}, more than the claim's ${storage}, so a restore needs a volume of ${formatMebibytes(neededBytes)}; restic before 0.15 restores sparse files without their holes`;
+  const message = `the restored files take ${formatMebibytes(restoreBytes)}, more than the claim's ${storage}, so a restore needs a volume of ${formatMebibytes(neededBytes)} (with restic before 0.15, sparse files count with their holes)`;
   const condition = { type: fitsCondition, status: 'False', reason: 'LargerThanClaim', message } as const;
   return { ...status, conditions: withCondition(status.conditions, condition, nowMs) };
 }
