@@ -231,7 +231,12 @@ async function decideReviewed(call: Call, update: ProposedUpdate, review: Review
   checkNames(call, changed);
   const { managedFields, ...metadata } = changed.metadata;
   const proposed = { ...changed, metadata: { ...metadata, managedFields: given.metadata.managedFields } };
-  const change = await decideVerified(call, { old, proposed: proposed as AnyObject, track });
+  let change: Change;
+  try {
+    change = await decideVerified(call, { old, proposed: proposed as AnyObject, track });
+  } catch (error) {
+    throw review.explain(error);
+  }
   await review.check(change.type === 'put' ? change.object : (proposed as AnyObject), old);
   return change;
 }

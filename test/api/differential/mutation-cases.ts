@@ -284,6 +284,16 @@ const patchCases: MutationCase[] = [
     shows: '"y":"eQ=="',
   },
   {
+    name: 'does not find the empty list that the previous mutation has added',
+    resource: 'pods',
+    mutations: [
+      operations(['add', '/spec/initContainers', '[]']),
+      operations(['add', '/spec/initContainers/-', '{"name": "proxy", "image": "proxy"}']),
+    ],
+    shows: 'denied request',
+    hasOwnWords: true,
+  },
+  {
     name: 'appends to the lists that every new Pod has',
     resource: 'pods',
     mutations: [

@@ -86,6 +86,8 @@ const stepsPerMember = 10;
 /** The mutating policies of one request, and what they remember between the first round and the second. */
 export class MutatingPolicies {
   readonly reinvocation = new Reinvocation<string>();
+  /** The names of the policies that have changed the object. */
+  readonly changers = new Set<string>();
   readonly #bound: readonly BoundMutatingPolicy[];
   readonly #subject: Subject;
   readonly #old: AnyObject | undefined;
@@ -172,8 +174,10 @@ export class MutatingPolicies {
       await this.#takeTurn();
       const { target } = shown;
       const changed = mutated(target, mutation, outcome.value);
-      if (changed !== target.object)
+      if (changed !== target.object) {
         chargeForValue(this.#budgetOf(invocation.bound), changed, stepsPerMember);
+        this.changers.add(invocation.bound.policy.name);
+      }
       if (!this.#subject.isFixed) shown.update(changed);
       else if (!sameJson({ ...changed, metadata: null }, { ...target.object, metadata: null }))
         throw new Error('attempted to modify the object, which is not supported for this operation');

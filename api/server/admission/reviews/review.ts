@@ -4,6 +4,9 @@
  */
 import type { Operation } from '../../../kinds/admission/request-rules.ts';
 import { names } from '../../../kinds/names.ts';
+import type { Task } from '../../../kinds/resources.ts';
+import { isDataTask } from '../../../kinds/storage/volume-names.ts';
+import { ApiError, hasReason } from '../../../meta/api-error.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import type { Call } from '../../call.ts';
 import { writeParameters } from '../../http/parameters.ts';
@@ -25,6 +28,7 @@ interface MatchedAdmitters {
 export class Review {
   readonly #subject: Subject;
   readonly #concerned: MatchedAdmitters;
+  #changers: ReadonlySet<string> = new Set();
 
   constructor(subject: Subject, concerned: MatchedAdmitters) {
     this.#subject = subject;
@@ -33,7 +37,19 @@ export class Review {
 
   /** Runs the mutating policies and webhooks, and returns the resulting object, which has not been validated yet. */
   async change(object: AnyObject, old?: AnyObject): Promise<AnyObject> {
-    return (await this.#change({ object, old })) ?? object;
+    const changed = (await this.#change({ object, old })) ?? object;
+    return this.#subject.call.served.kind.kind === names.Task.kind && isDataTask(object)
+      ? withoutAddedContainers(changed as Task, object as Task)
+      : changed;
+  }
+
+  /** Adds to a validation error which policies have changed the object, because the client cannot see that. */
+  explain(error: unknown): unknown {
+    if (this.#changers.size === 0 || !hasReason(error, 'Invalid')) return error;
+    const note = ` (the object was changed by the mutating admission policy ${[...this.#changers].join(', ')})`;
+    // kubectl prints the causes instead of the message.
+    const causes = (error.details.causes ?? []).map((cause) => ({ ...cause, message: cause.message + note }));
+    return new ApiError('Invalid', error.message + note, { ...error.details, causes });
   }
 
   /** Runs the validating policies and webhooks. Throws an ApiError if any of them denies the request. */
@@ -55,6 +71,7 @@ export class Review {
     const { mutating, changing } = this.#concerned;
     const { call } = this.#subject;
     const policies = new MutatingPolicies(mutating, this.#subject, old);
+    this.#changers = policies.changers;
     const reinvocation = new Reinvocation<Hook>();
     let object = given;
     call.beforePolicies = undefined;
@@ -80,6 +97,17 @@ export class Review {
     await checkPolicies(this.#concerned.policies, this.#subject, objects);
     await runValidatingWebhooks(this.#concerned.checking, this.#subject, objects);
   }
+}
+
+/** A copy or backup of a volume ends with its task, which an injected sidecar would keep running. */
+function withoutAddedContainers(changed: Task, given: Task): Task {
+  const own = new Set(
+    [...given.spec.containers, ...(given.spec.initContainers ?? [])].map(({ name }) => name),
+  );
+  const spec = { ...changed.spec };
+  for (const list of ['containers', 'initContainers'] as const)
+    if (Array.isArray(spec[list])) spec[list] = spec[list].filter((container) => own.has(container?.name));
+  return { ...changed, spec };
 }
 
 interface Details {

@@ -168,6 +168,34 @@ describe('Pods and tasks', () => {
     expect(updated.body).toMatchObject({ metadata: { labels: { seen: 'Pod' }, generation: 1 } });
   });
 
+  const sidecar = patch(
+    '[JSONPatch{op: "add", path: "/spec/containers/-", value: {"name": "side", "image": "proxy"}}]',
+  );
+
+  it('a task that copies a volume gets the labels of a policy, but not its sidecar', async () => {
+    await install([label, sidecar], { resource: 'pods' });
+    const metadata = { name: 'copy', labels: { 'gantry.dev/data-task': 'fill' } };
+    const path = tasks.replace('default', 'kube-system');
+    const copy = await created(path, { ...taskDraft('copy'), metadata }, asController);
+    expect(copy).toMatchObject({
+      metadata: { labels: { seen: 'Pod' } },
+      spec: { containers: [{ name: 'main' }] },
+    });
+    expect((await created(path, taskDraft('other'), asController)).spec.containers).toHaveLength(2);
+  });
+
+  it('an update that a policy makes invalid names the policy', async () => {
+    await created(pods, {
+      metadata: { name: 'old' },
+      spec: { containers: [{ name: 'main', image: 'app' }] },
+    });
+    await install([sidecar], { name: 'mesh', resource: 'pods' });
+    const { status, body } = await server.mergePatch(`${pods}/old`, { metadata: { labels: { a: 'b' } } });
+    expect(status).toBe(422);
+    for (const { message } of [body, body.details.causes.at(-1)])
+      expect(message).toContain('changed by the mutating admission policy mesh');
+  });
+
   it('policies for pods and for tasks both change a Pod, which keeps the fields that tasks lack', async () => {
     await install([inSpec('hostname: "named"')], { name: 'a', resource: 'pods' });
     const forged = apply(
