@@ -15,7 +15,7 @@ case "$release" in
 esac
 script=$(dirname "$0")/../../../cluster/system-packages.sh
 # --list leaves out the optional packages, which `gantry server` installs too.
-packages=$(sh "$script" --list node etcd | cut -d' ' -f2; awk '$1 == "prefer" { print $3 }' "$script")
+packages=$(sh "$script" --list node etcd wireguard port-filter | cut -d' ' -f2; awk '$1 == "prefer" { print $3 }' "$script")
 
 # The tree is in memory, which is faster, and disappears with this mount namespace.
 root=$disk.tree
