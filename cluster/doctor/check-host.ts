@@ -12,12 +12,14 @@ import { checkPorts } from './ports.ts';
 import { checkPrograms } from './programs.ts';
 import { checkRanges } from './ranges.ts';
 import { checkSelinux } from './selinux.ts';
+import { checkTunnelDevice } from './tunnel-device.ts';
 
 const checks = new Map<CheckName, (host: Host) => Promise<Finding[]>>([
   ['programs', checkPrograms],
   ['ports', checkPorts],
   ['firewall', checkFirewall],
   ['ranges', checkRanges],
+  ['wireguard', checkTunnelDevice],
   ['clock', checkClock],
   ['disk', checkDisk],
   ['cgroups', checkCgroups],

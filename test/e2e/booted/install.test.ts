@@ -74,6 +74,11 @@ describe(`a freshly installed ${release} machine`, options, () => {
   const doctor = async (...flags: string[]): Promise<Diagnosis> =>
     JSON.parse(await machine.run(`gantry doctor -o json ${flags.join(' ')}`));
 
+  it('is refused at once while it can create no WireGuard device for its public address', async () => {
+    const withoutTun = "unshare --mount sh -c 'mount -t tmpfs none /dev/net; gantry server'";
+    expect((await machine.try(withoutTun)).stderr).toContain('[wireguard] this machine is to use WireGuard');
+  });
+
   it('becomes a cluster with one command, and gains no other service', async () => {
     expect(await machine.run('stat -f -c %T /sys/fs/cgroup; systemctl is-active systemd-udevd')).toBe(
       'cgroup2fs\nactive',
