@@ -32,8 +32,8 @@ export interface UpgradeTarget {
 
 /**
  * Plans the order of an upgrade to `version` by dividing the machines into groups, such as control plane
- * servers, other nodes, and already upgraded nodes. Throws ApiError BadRequest if a node would skip a minor
- * version, or would be upgraded before a server.
+ * servers, other nodes, and already upgraded nodes. Throws ApiError BadRequest if a node would take too large a
+ * step, or would be upgraded before a server.
  */
 export function upgradeOrder(
   nodes: readonly Node[],
@@ -79,10 +79,10 @@ function checkVersionSkew(node: Node, version: string): void {
   const [[major, minor], [wantedMajor, wantedMinor]] = [runs, version].map((text) =>
     text.split('.').map((part) => Number.parseInt(part, 10)),
   ) as [[number, number], [number, number]];
-  if (major === wantedMajor && Math.abs(minor - wantedMinor) <= 1) return;
+  if (major === wantedMajor && wantedMinor <= minor + 2 && wantedMinor >= minor - 1) return;
   throw new ApiError(
     'BadRequest',
-    `node ${node.metadata.name} runs ${runs}: upgrade to ${version} one minor version at a time, because the old and new versions must work together during the upgrade`,
+    `node ${node.metadata.name} runs ${runs}: reach ${version} in steps of at most two minor versions up, or one down, because the old and new versions must work together during the upgrade`,
   );
 }
 

@@ -62,11 +62,13 @@ it('skips nodes of another architecture, and upgrades no node before every serve
 it.each([
   ['0.1.0', '0.2.3', true],
   ['0.2.0', '0.1.0', true],
-  ['0.1.0', '0.3.0', false],
+  ['0.1.0', '0.3.0', true],
+  ['0.1.0', '0.4.0', false],
+  ['0.3.0', '0.1.0', false],
   ['0.9.0', '1.0.0', false],
 ])('an upgrade from %s to %s is allowed: %s', (runs, version, isAllowed) => {
   const order = () =>
     upgradeOrder([node('a', 'old', { gantry: runs })], { servers: [], version: `${version}+new` });
   if (isAllowed) expect(names(order().others)).toEqual(['a']);
-  else expect(order).toThrow(`node a runs ${runs}: upgrade to ${version}+new one minor version at a time`);
+  else expect(order).toThrow(`node a runs ${runs}: reach ${version}+new in steps`);
 });

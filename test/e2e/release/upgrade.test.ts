@@ -11,7 +11,7 @@ import { eventuallyPasses } from '../../kit/eventually.ts';
 import { needs, root } from '../../kit/prerequisites.ts';
 import type { SeparateMachine } from '../../kit/world/separate-machine.ts';
 import { separateMachines } from '../../kit/world/world.ts';
-import { hasHistory, previousRelease } from '../previous-release.ts';
+import { hasHistory, previousArtifacts, previousRelease } from '../previous-release.ts';
 import { archiveName, releaseArtifacts } from './artifacts.ts';
 
 const labels = { app: 'web' };
@@ -149,19 +149,18 @@ describe('three servers of 0.1.0', { ...needs(root, hasHistory), timeout: 1_200_
   });
 });
 
-it("the command of 0.1.0 upgrades to the archive, and the archive's command then switches the engines", {
+it('the command of 0.1.0 upgrades to the archive of 0.2.0, and the current command then switches the engines', {
   ...needs(root, hasHistory),
   timeout: 1_800_000,
 }, async ({ onTestFinished }) => {
   const artifacts = await releaseArtifacts();
+  const previous = join(await previousArtifacts(), archiveName.replace(gantryVersion, '0.2.0'));
   const { machines, remove } = await separateMachines('ra4');
   onTestFinished(remove, 300_000);
   const machine = machines.ra4;
   machine.command = await previousRelease();
   await machine.run('server', '--node-name', machine.name);
-  expect((await machine.run('upgrade', '--to', join(artifacts, archiveName))).stdout).toContain(
-    `all machines run ${gantryVersion}`,
-  );
+  expect((await machine.run('upgrade', '--to', previous)).stdout).toContain('all machines run 0.2.0');
   expect(programsOf(machine).join()).not.toContain('engines');
 
   await execa('sh', [join(artifacts, 'install.sh'), '--prefix', machine.directory]);
