@@ -38,7 +38,7 @@ it('no file lists workloads, schedules or routes without a reason', () => {
 
 /** The dispatch table, the handlers of particular kinds' subresources, and the errors about Jobs and Pods. */
 const kindSpecificVerbs =
-  'eviction image-peers job-group-hints log node-removal pod-errors proxy resize table token';
+  'eviction image-peers job-group-hints log node-removal pod-errors proxy resize table token unrecorded-success';
 
 it('no verb that kinds share names a kind', () => {
   const namesKind = /\bnames\.[A-Z]|\.(kind|plural) [!=]== '|'[\w.]*\/[a-z]+s'/;
