@@ -131,13 +131,15 @@ export class UnconfinedRuntime implements Runtime {
     }
   }
 
-  async signal(cid: string, signal: Signal): Promise<void> {
+  async signal(cid: string, signal: Signal, { toAll = false } = {}): Promise<void> {
     const identity = await this.#identity(cid);
     if (!identity || !isRunning(identity)) return;
     // A task with an image runs in a rootless runc container. That container has its own session, so a signal
-    // to runc's process group does not reach it. runc cannot forward SIGKILL either. Therefore, send SIGKILL
-    // directly to the container's process.
-    if (signal === 'KILL') signalProcess(await pidIn(join(this.#directory(cid), 'pid')), signal);
+    // to runc's process group does not reach it. runc forwards signals to the main process only, and cannot
+    // forward SIGKILL.
+    const contained = await pidIn(join(this.#directory(cid), 'pid'));
+    if (signal === 'KILL') signalProcess(contained, signal);
+    else if (toAll && contained) return signalProcess(-contained, signal);
     signalProcess(-identity.pid, signal);
     // The shell script that wraps the process normally writes the exit code to a file. SIGKILL kills that
     // script too, so write the file here.
