@@ -28,7 +28,6 @@ const transientReasons = [
   'WaitingForLease',
   'CpusTaken',
 ];
-/** The reasons of terminations that the container did not cause. */
 const interruptions = ['StoppedWithCluster', 'StoppedWithMachine', 'SandboxChanged', 'ContainerNotStarted'];
 
 export function containerStatusesOf({ status }: Pick<Task, 'status'>): ContainerStatus[] {
@@ -67,7 +66,12 @@ export function containerHealth(
 
 function lastCrashOf({ lastState }: ContainerStatus): Termination | undefined {
   const end = lastState?.terminated;
-  return end && !interruptions.includes(end.reason ?? '') ? end : undefined;
+  return end && !isInterruption(end) ? end : undefined;
+}
+
+/** Reports whether the node ended the container, so that the termination says nothing about its program. */
+export function isInterruption(end: Termination | undefined): boolean {
+  return interruptions.includes(end?.reason ?? '');
 }
 
 /** Returns the last termination of a container that has crashed more than once. */

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { targetSecretKeys } from '../../../../api/kinds/backups/backup-names.ts';
 import { systemNamespace } from '../../../../api/kinds/names.ts';
 import type { BackupTarget, Secret, Task } from '../../../../api/kinds/resources.ts';
+import { isInterruption } from '../../../../api/kinds/tasks/container-health.ts';
 import {
   type Condition,
   conditionOf,
@@ -67,6 +68,8 @@ function checkResult(status: Status, task: Task, nowMs: number): TargetStep {
   const outcome = outcomeWithField(task, 'id', nowMs);
   if (outcome.state === 'active') return { requeueAfterMs: pendingTaskPollMs };
   if (outcome.state === 'failed') {
+    // The check starts again at once, because it has learned nothing about the target.
+    if (isInterruption(task.status.containerStatuses?.[0]?.state.terminated)) return { deletesTask: true };
     const { reason, message } = outcome;
     const failed = { status: 'False', reason, message, lastHeartbeatTime: timestamp(nowMs) } as const;
     return { status: withReady(status, failed, nowMs), deletesTask: true };

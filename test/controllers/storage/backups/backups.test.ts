@@ -47,6 +47,12 @@ describe('a target', () => {
     expect((await world.gantry('volume backup-target /mnt/backups')).code).toBe(0);
   });
 
+  it('is checked again at once if a stop of the cluster interrupted the check', async () => {
+    world.faults.set('backup-target', 'interrupted');
+    expect((await world.gantry('volume backup-target /mnt/backups')).code).toBe(0);
+    expect(world.started.slice(2).map(({ spec }) => spec.nodeName)).toEqual(['n1', 'n1', 'n2']);
+  });
+
   it('keeps its mark, and is not ready, if the result of a check is lost', async () => {
     world.faults.set('backup-target', 'silent');
     expect(await world.gantry('volume backup-target /mnt/backups')).toMatchObject({

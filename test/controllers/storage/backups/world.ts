@@ -59,7 +59,7 @@ export class BackupWorld {
   readonly steps: string[] = [];
   /**
    * By purpose or program: `hang`, or the message with which it fails. The others succeed. With `silent`, a data task
-   * succeeds without a termination message.
+   * succeeds without a termination message. With `interrupted`, a stop of the cluster ends the next one.
    */
   readonly faults = new Map<string, string>();
   /** What the target holds, by `DIRECTORY/CLAIM`. Each snapshot takes 1Mi. */
@@ -246,6 +246,10 @@ export class BackupWorld {
     }
     const fault = this.faults.get(purpose ?? '');
     if (purpose === undefined || isTerminal(status.phase) || fault === 'hang') return;
+    if (fault === 'interrupted' && this.faults.delete(purpose)) {
+      const terminated = { exitCode: 137, reason: 'StoppedWithCluster' };
+      return report('Failed', { terminated }, { finishTime: now });
+    }
     if (fault === 'silent') return report('Succeeded', { terminated: { exitCode: 0 } }, { finishTime: now });
     const terminated = { exitCode: fault ? 1 : 0, message: fault ?? JSON.stringify(this.#runScript(task)) };
     await report(fault ? 'Failed' : 'Succeeded', { terminated }, { finishTime: now });
