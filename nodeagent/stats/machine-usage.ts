@@ -34,7 +34,8 @@ export async function machineUsage(): Promise<GroupUsage> {
   };
 }
 
-const memoryLimit = findMemoryLimit();
+// The `gantry` command loads this module on every system.
+const memoryLimit = process.platform === 'linux' ? findMemoryLimit() : undefined;
 
 export function totalMemoryBytes(): number {
   return memoryLimit?.bytes ?? totalmem();
