@@ -7,7 +7,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { execa } from 'execa';
 import { type EnginesManifest, enginePath, snapshotOf } from '../lib/engines.ts';
-import { weakenSymbols } from './elf.ts';
+import { eraseDebugSections, isElf64, weakenSymbols } from './elf.ts';
 import { enginesOf, ownFiles, type Platform, packageNameOf, platforms, type Source } from './engines.ts';
 import { neededGlibc } from './glibc.ts';
 import type { UnpackedPackage } from './lock.ts';
@@ -101,6 +101,8 @@ class Bundler {
     const placeholder = await placeholderOf({ from, path });
     if (placeholder) removePlaceholder(bytes, placeholder);
     if (unusedImports) weakenSymbols(bytes, unusedImports);
+    // Debian's packages come without debugging information.
+    if (from.source === 'conda-forge' && isElf64(bytes)) eraseDebugSections(bytes);
     await mkdir(dirname(copy), { recursive: true });
     await writeFile(copy, bytes, { mode: 0o755 });
     this.used.add(from);

@@ -157,7 +157,7 @@ unpack_archive() {
     rm -rf "$work/files"
     case $problem in
       *"No space left"* | *"Wrote only"* | *"quota exceeded"*)
-        fail "the disk of $home is full: it has $(free_space) free, and Gantry needs about 500 MB. Nothing was changed"
+        fail "the disk of $home is full: it has $(free_space) free, and Gantry needs about 1 GB. Nothing was changed"
         ;;
       *) fail "cannot unpack $name: $(echo "$problem" | head -n 1). Nothing was changed" ;;
     esac

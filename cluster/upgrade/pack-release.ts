@@ -42,7 +42,7 @@ export async function packRelease(directory: string, file: string): Promise<void
 export function fullTemporaryDirectory(): ApiError {
   return new ApiError(
     'InsufficientStorage',
-    `the disk of ${tmpdir()} is full, and preparing a release needs about 700 MB; free some space, or set TMPDIR to another directory. No machine was changed`,
+    `the disk of ${tmpdir()} is full, and preparing a release needs about 1 GB; free some space, or set TMPDIR to another directory. No machine was changed`,
   );
 }
 

@@ -15,7 +15,7 @@ describe('with a full temporary directory', needs(root), () => {
     string,
     string,
   ];
-  const advice = `the disk of ${small} is full, and preparing a release needs about 700 MB; free some space, or set TMPDIR`;
+  const advice = `the disk of ${small} is full, and preparing a release needs about 1 GB; free some space, or set TMPDIR`;
 
   beforeAll(async () => {
     const files = {
