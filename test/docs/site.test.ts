@@ -100,7 +100,7 @@ describe('in a browser', needs(program('chromium')), () => {
       [...index.matchAll(/^## (.+)\n\n\|/gm)].map(([, title]) => title),
     );
     expect(await page.locator('.sidebar a').allTextContents()).toEqual(
-      [...index.matchAll(/^\| \[(.+?)\]/gm)].map(([, title]) => title),
+      [...index.matchAll(/^\| \[(.+?)\]/gm)].map(([, title]) => title!.replaceAll('`', '')),
     );
   });
 

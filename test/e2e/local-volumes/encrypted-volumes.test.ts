@@ -169,8 +169,9 @@ describe('an encrypted volume', needs(program('restic'), program('mkfs.ext4')), 
     await createMachineHome(home);
     await writeJson(home.recordFile, { cluster: 'c', name: randomUUID(), server: {} });
     copyFileSync(cluster.environment['KUBECONFIG']!, kubeconfigIn(home, 'admin'));
+    const { volumeName } = (await claim()).spec;
     const leaving = leaveCluster({ force: true, timeout: '1s' } as LeaveFlags, { home } as MachineContext);
-    await expect(leaving).rejects.toThrow(`cannot be kept:\n  ${(await claim()).spec.volumeName}\n`);
+    await expect(leaving).rejects.toThrow(`cannot be kept:\n  ${volumeName}\n`);
   });
 
   it('is Lost after a reboot without its key, and Bound once the key is back', async () => {

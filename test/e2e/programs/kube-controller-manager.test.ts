@@ -3,6 +3,7 @@
  * Runs kube-controller-manager with all its default controllers in place of Gantry's, against Gantry's API server,
  * scheduler and nodes. test/controllers/kubernetes compares the two sets of controllers in detail.
  */
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFailed } from 'vitest';
 import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
@@ -22,6 +23,10 @@ describe('kube-controller-manager', needs(program('kube-controller-manager')), (
     const patch = JSON.stringify({ spec: { holderIdentity: 'nobody', leaseDurationSeconds: 3600 } });
     await cluster.field('.spec.holderIdentity', '-n', 'kube-system', 'lease/gantry-controllers');
     await cluster.kubectl('patch', '-n', 'kube-system', 'lease/gantry-controllers', '-p', patch);
+    const ownLog = join(cluster.home, 'home/manager/logs/controllers.log');
+    await eventually("Gantry's controllers stand by", () =>
+      readFileSync(ownLog, 'utf8').includes('not leading'),
+    );
     const flags = ['kubeconfig', 'authentication-kubeconfig', 'authorization-kubeconfig'].map(
       (name) => `--${name}=${join(cluster.home, 'kubeconfig')}`,
     );
