@@ -41,7 +41,7 @@ parameters:
     default: alerts
   - name: image
     description: The container image.
-    default: mariadb:10.11.18
+    default: mariadb:10.11.19
 passwords: [password]
 notes: |
   Address: ${{ name }}.${{ ns }}.svc:3306, for Pods and for tasks with hostNetwork: false in namespace ${{ ns }}
