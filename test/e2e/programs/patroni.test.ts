@@ -60,6 +60,7 @@ describe('Patroni', needs(program('patroni'), program('pg_lsclusters')), () => {
     const untilRowsCommit = (count = acknowledged.length + 10) =>
       eventually('rows commit', () => acknowledged.length >= count);
     const file = join(cluster.home, 'patroni.backup');
+    await cluster.field('.metadata.annotations.sync_standby', 'endpoints/db-sync');
     await cluster.gantry('backup', file);
     const writer = write();
     try {
