@@ -209,8 +209,9 @@ export class Mesh {
       ...(apiPort === undefined && { description }),
       ...(problem && { problem }),
     };
-    if (!isDeepStrictEqual(status, before)) await writeJson(file, status);
+    // The status makes the node ready, and its first connections would stall on a path that drops large packets.
     if (problem === undefined && (await this.#mtus.measure(view.tunnels))) this.#settings.wake();
+    if (!isDeepStrictEqual(status, before)) await writeJson(file, status);
     return problem === waiting ? eagerIntervalMs : probeIntervalMs;
   }
 
