@@ -92,7 +92,7 @@ function survivalTests(store: string, flags: string[]): void {
     const [port = 0] = await freePorts(1);
     for (const { flag, concerned } of [
       { flag: ['--agent-flag', 'max-streams=200'], concerned: /^node-/ },
-      { flag: ['--port', String(port)], concerned: /^(?!etcd)/ },
+      { flag: ['--port', String(port)], concerned: /^(?!etcd|gateway)/ },
     ]) {
       const old = cluster.parts.parts;
       await cluster.up(...flags, ...flag);

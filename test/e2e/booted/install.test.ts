@@ -18,8 +18,9 @@ import { container, curl, webApp } from './web-app.ts';
 const release = process.env['GANTRY_GUEST_RELEASE'] ?? 'bookworm';
 const patience = { timeout: 180_000, interval: 2000 };
 
-/** The guest has no time server. */
-const isProblem = ({ check, status }: Finding): boolean => status !== 'ok' && check !== 'clock';
+/** The guest has no time server, and the npm package uses Debian's programs, whose versions lack known fixes. */
+const isProblem = ({ check, status, message }: Finding): boolean =>
+  status !== 'ok' && check !== 'clock' && !message.endsWith('unless its package has backports');
 
 const options = { ...needs(asRoot), timeout: 2 * guestPatienceMs };
 

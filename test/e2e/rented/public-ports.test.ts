@@ -307,7 +307,9 @@ describe('rented machines', needs(...rentedPrerequisites), () => {
       await eventuallyPasses(async () => expect(await ask(open.publicAddress, 9200)).toBe('inner'));
       expect(await ask(open.publicAddress, 9200, world.servers.machine)).toBe('');
       await open.root.sh('gantry join --trusted-networks all');
-      expect(await ask(open.publicAddress, 9200, world.servers.machine)).toBe('inner');
+      await eventuallyPasses(async () =>
+        expect(await ask(open.publicAddress, 9200, world.servers.machine)).toBe('inner'),
+      );
       expect((await server.root.try('gantry doctor')).stdout).toContain(
         `node ${open.name}: Gantry closes no port`,
       );

@@ -126,14 +126,8 @@ describe('rented servers and home nodes', { ...needs(...rentedPrerequisites), ti
       const worker = async () => { while (next < 65536) await probe(next++); };
       Promise.all(Array.from({ length: 200 }, worker)).then(() => console.log(open.sort((a, b) => a - b).join()));`;
     await laptop.user.write({ 'scan.js': scan });
-    // The tutorial's Compose file publishes a port, whose load balancer has a node port too.
-    const published = await laptop.user.sh(
-      `kubectl get services -n shop -o jsonpath='{.items[?(@.spec.type=="LoadBalancer")].spec.ports[*].nodePort}'`,
-    );
     for (const { publicAddress } of [nat, open, dual])
-      expect(await laptop.user.sh(`node -e "$(cat scan.js)" ${publicAddress}`)).toBe(
-        `80,443,6443,8080,${published}`,
-      );
+      expect(await laptop.user.sh(`node -e "$(cat scan.js)" ${publicAddress}`)).toBe('80,443,6443');
   });
 
   it('take a node out of service while its tunnels are blocked', async () => {
