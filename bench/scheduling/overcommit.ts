@@ -10,6 +10,7 @@ import { formatBytes, formatMilliCpu, milliCpu } from '../../api/meta/quantity.t
 import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { type Random, seededRandom } from '../../lib/random.ts';
+import { buildCgroupOf } from '../../nodeagent/cgroup/build-cgroup.ts';
 import type { GroupUsage } from '../../nodeagent/cgroup/cgroups.ts';
 import { OvercommitManager } from '../../nodeagent/overcommit/overcommit-manager.ts';
 import { newRecord, type TaskRecord } from '../../nodeagent/task/task-record.ts';
@@ -273,7 +274,10 @@ class OvercommitSimulation {
       availableBytes: async () => undefined,
       cgroupParent: '',
       cgroups: {
-        usage: (path) => usageOf(path === '' ? this.#on(at) : [this.#running.get(path.slice(1))!]),
+        usage: (path) => {
+          if (path === buildCgroupOf('')) return usageOf([]);
+          return usageOf(path === '' ? this.#on(at) : [this.#running.get(path.slice(1))!]);
+        },
       },
       usage: {
         tasks: () =>
