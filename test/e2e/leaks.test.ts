@@ -143,10 +143,10 @@ function agentPid(): number {
 
 const descriptors = (): number => readdirSync(`/proc/${agentPid()}/fd`).length;
 
-/** Returns the PIDs of the agent's child processes, including zombies. */
+/** Returns the programs of the agent's child processes, including zombies. */
 function children(): string[] {
   const pids = readFileSync(`/proc/${agentPid()}/task/${agentPid()}/children`, 'utf8').trim();
-  return pids === '' ? [] : pids.split(' ');
+  return pids === '' ? [] : pids.split(' ').map((pid) => readFileSync(`/proc/${pid}/comm`, 'utf8').trim());
 }
 
 it(
@@ -169,7 +169,11 @@ it(
     await eventually('rules and links are as before', async () =>
       isDeepStrictEqual(await network(), before),
     ).catch(async () => expect(await network()).toEqual(before));
-    await eventually('the agent has no children', () => children().length === 0);
+    // The periodic checks of the firewall keep one worker (nodeagent/syscalls/workers.ts) from expiring.
+    await eventually('the agent has at most one child, an idle worker', () => {
+      expect([[], ['perl']]).toContainEqual(children());
+      return true;
+    });
     await eventually('descriptors are as before', () => {
       expect(descriptors()).toBeLessThanOrEqual(descriptorsBefore + fewDescriptors);
       return true;

@@ -3,7 +3,7 @@
  * The template notebook, with JupyterLab, Spark and Chromium. With SCREENSHOT=docs/images/notebook.png, the test saves
  * the picture for the manual.
  */
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startBrowser } from '../../kit/browser.ts';
@@ -45,6 +45,8 @@ describe('the template notebook', { ...needs(jupyter, spark, program('javac')), 
 
   beforeAll(async () => {
     await loadImages('notebook');
+    mkdirSync(`${cluster.home}/backups`);
+    await gantry(`volume backup-target ${cluster.home}/backups`);
     await kubectl('create namespace gantry-catalog');
     await kubectl(
       'create rolebinding catalog --clusterrole=view --group=system:authenticated -n gantry-catalog',
