@@ -5,7 +5,7 @@ import { interruptible } from '../kit/interruptible.ts';
 import type { Table } from '../kit/table.ts';
 import { UsageError } from '../kit/usage-error.ts';
 
-const pgbench = '/usr/lib/postgresql/*/bin/pgbench "$URL"';
+const pgbench = '/usr/lib/postgresql/17/bin/pgbench "$URL"';
 
 /** Runs the benchmark. Flag: `--rounds 3`. Exits with 1 if an acknowledged row is lost. */
 export async function run(args: string[]): Promise<Table[]> {
