@@ -8,20 +8,14 @@
  * provably never left this process. A read is also retried after a broken connection.
  */
 import { type CallOptions, status as grpcStatus, InterceptingCall, type Interceptor } from '@grpc/grpc-js';
-import { noop } from 'cockatiel';
-import { Etcd3, type IOptions } from 'etcd3';
+import { Etcd3 } from 'etcd3';
 import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { ApiError } from '../meta/api-error.ts';
 import { LivenessMonitor } from '../meta/streams/liveness-monitor.ts';
+import { clientOptions, type EtcdTls } from './etcd-client-options.ts';
 import { type CallRecord, etcdError, isConnectionError } from './etcd-errors.ts';
 import { storeClosed } from './store-errors.ts';
-
-export interface EtcdTls {
-  ca: Buffer;
-  cert?: Buffer;
-  key?: Buffer;
-}
 
 export interface EndpointOptions {
   /** The `host:port` of each etcd member. */
@@ -63,28 +57,6 @@ const quietMs = 1000;
  * throughput at about 64 concurrent calls. More calls only add latency.
  */
 const maxInFlight = 128;
-
-const channelOptions = {
-  // By default, grpc-js connects through the proxy in https_proxy or http_proxy.
-  'grpc.enable_http_proxy': 0,
-  'grpc.keepalive_time_ms': 10_000,
-  'grpc.keepalive_timeout_ms': 3_000,
-  // Do not send keepalive pings while no call is active, because etcd closes connections that send pings
-  // while idle.
-  'grpc.keepalive_permit_without_calls': 0,
-  'grpc.max_receive_message_length': -1,
-  'grpc.max_send_message_length': -1,
-  // Reconnect to a recovered member promptly, rather than after gRPC's default backoff of up to two minutes.
-  'grpc.initial_reconnect_backoff_ms': 100,
-  'grpc.max_reconnect_backoff_ms': 1_000,
-  'grpc.enable_retries': 0,
-  // Nothing reads gRPC's per-call statistics.
-  'grpc.enable_channelz': 0,
-  // With the default of 64 KiB, the watch events of one batch of writes take several round trips.
-  'grpc-node.flow_control_window': 4 * 1024 * 1024,
-  // Use separate connections for watches, so that a flood of watch events does not delay other calls.
-  'grpc.use_local_subchannel_pool': 1,
-};
 
 export class EtcdEndpoints {
   readonly endpoints: readonly string[];
@@ -240,20 +212,6 @@ export class EtcdEndpoints {
   #assertOpen(): void {
     if (this.#closed) throw storeClosed();
   }
-}
-
-function clientOptions(endpoint: string, tls: EtcdTls | undefined): IOptions {
-  const credentials = tls && {
-    rootCertificate: tls.ca,
-    ...(tls.key ? { privateKey: tls.key } : {}),
-    ...(tls.cert ? { certChain: tls.cert } : {}),
-  };
-  return {
-    hosts: tls ? `https://${endpoint}` : endpoint,
-    ...(credentials ? { credentials } : {}),
-    faultHandling: { host: () => noop, global: noop },
-    grpcOptions: channelOptions,
-  };
 }
 
 function recordInto(record: CallRecord, target: string): Interceptor {

@@ -5,11 +5,12 @@
 
 import type { Agent as HttpAgent } from 'node:http';
 import { Agent, type AgentOptions } from 'node:https';
-import { createSecureContext, type SecureContext } from 'node:tls';
+import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { certificatesIn, rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { familyOf } from '../../lib/ip-address.ts';
 import { sameJson } from '../../lib/json.ts';
 import { connectOptions } from '../../lib/outbound/connect-options.ts';
 import { systemCaCertificates, systemSecureContext } from '../../lib/outbound/system-cas.ts';
@@ -29,6 +30,7 @@ export interface ConnectOptions {
   secureContext: SecureContext;
   rejectUnauthorized: boolean;
   servername?: string;
+  checkServerIdentity?: typeof checkServerIdentity;
 }
 
 /** An agent has four connectors per API server, and creating a TLS context takes milliseconds. */
@@ -81,7 +83,7 @@ export class Connector {
       headers: credential.headers,
       secureContext,
       rejectUnauthorized: !insecureSkipTlsVerify,
-      ...(tlsServerName ? { servername: tlsServerName } : {}),
+      ...(tlsServerName ? serverNameOptions(tlsServerName) : {}),
     };
   }
 
@@ -156,4 +158,11 @@ function agentOf({ proxyUrl }: ClusterConfig, pooling: AgentOptions): Promise<Ht
     'BadRequest',
     'the proxy-url of a cluster must begin with http://, https:// or socks5://',
   );
+}
+
+/** An IP address may be the name that the certificate must have, but Node.js 25 refuses to send one as a server name. */
+function serverNameOptions(name: string): Pick<ConnectOptions, 'servername' | 'checkServerIdentity'> {
+  return familyOf(name)
+    ? { servername: '', checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate) }
+    : { servername: name };
 }

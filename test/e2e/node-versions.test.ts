@@ -1,7 +1,7 @@
 // @module-tag release
 /**
- * The built control plane under each major version of Node.js, whose HTTP and stream code differs between
- * versions: seeded traffic, and upgrades of a chart with large objects by the real Helm.
+ * The built control plane under each major version of Node.js, whose HTTP, TLS and stream code differs between
+ * versions: seeded traffic, upgrades of a chart with large objects by the real Helm, and connections to etcd.
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -39,13 +39,17 @@ function writeChart(directory: string): string {
 
 const upgrades = 50;
 
-async function upgradeUnder(node: string): Promise<void> {
+async function startUnder(node: string, ...flags: string[]): Promise<LocalCluster> {
   const cluster = new LocalCluster('node-versions');
   onTestFinished(() => cluster.remove());
-  const env = cluster.environment;
   const [, ...up] = checkoutCommand('up', '--name', cluster.name, '--nodes', '0', ...offlineUnlessIsolated);
-  await execa(node, up, { env });
+  await execa(node, [...up, ...flags], { env: cluster.environment });
+  return cluster;
+}
 
+async function upgradeUnder(node: string): Promise<void> {
+  const cluster = await startUnder(node);
+  const env = cluster.environment;
   const chart = writeChart(env['HOME']!);
   for (let revision = 0; revision <= upgrades; revision++)
     await execa('helm', ['upgrade', '--install', 'large', chart], { env });
@@ -67,4 +71,13 @@ it.for([process.execPath, ...others])(
   'no connection is dropped during many upgrades under %s',
   options,
   upgradeUnder,
+);
+
+it.for(others)(
+  'the API server reaches etcd at an IP address over TLS under %s',
+  needs(program('etcd'), otherVersions),
+  async (node) => {
+    const cluster = await startUnder(node, '--etcd');
+    expect(await cluster.json('get', 'namespace', 'default')).toMatchObject({ status: { phase: 'Active' } });
+  },
 );

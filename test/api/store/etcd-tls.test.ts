@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Etcd3, Range } from 'etcd3';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import {
   createCertificateAuthority,
   issueCertificate,
@@ -30,6 +30,10 @@ describe('the etcd store over TLS', () => {
       'etcd',
       await issueCertificate(authority, { commonName: 'etcd', hosts, usage: 'both', days: 1 }),
     );
+    await save(
+      'elsewhere',
+      await issueCertificate(authority, { commonName: 'etcd', hosts: ['etcd'], usage: 'both', days: 1 }),
+    );
     await save('client', await issueCertificate(authority, { commonName: 'api', usage: 'client', days: 1 }));
     etcd = await TestEtcd.start({
       tls: { ca: path('ca.crt'), cert: path('etcd.crt'), key: path('etcd.key') },
@@ -45,8 +49,8 @@ describe('the etcd store over TLS', () => {
     await writeFile(path(`${name}.crt`), certPem);
     await writeFile(path(`${name}.key`), keyPem);
   };
-  const open = (query: string): Promise<Store> =>
-    openStore(`etcd://${etcd.endpoint}?${query}`, { clock: systemClock, logger: silentLogger });
+  const open = (query: string, { endpoint } = etcd): Promise<Store> =>
+    openStore(`etcd://${endpoint}?${query}`, { clock: systemClock, logger: silentLogger });
 
   test('reads, writes and watches with a client certificate signed by the CA', async () => {
     const store = await open(`ca=${path('ca.crt')}&cert=${path('client.crt')}&key=${path('client.key')}`);
@@ -56,6 +60,17 @@ describe('the etcd store over TLS', () => {
     await recorder.count(1);
     watch.cancel();
     expect((await store.get('a')).kv?.value.toString()).toBe('1');
+    await store.close();
+  });
+
+  test('refuses a member whose certificate lacks its address', async () => {
+    const other = await TestEtcd.start({
+      tls: { ca: path('ca.crt'), cert: path('elsewhere.crt'), key: path('elsewhere.key') },
+    });
+    onTestFinished(() => other.stop());
+    const identity = `ca=${path('ca.crt')}&cert=${path('client.crt')}&key=${path('client.key')}`;
+    const store = await open(identity, other);
+    await expect(store.get('a')).rejects.toThrow("IP: 127.0.0.1 is not in the cert's list");
     await store.close();
   });
 

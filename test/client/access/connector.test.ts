@@ -102,6 +102,14 @@ async function askOnce(...[user, cluster]: Parameters<typeof configOf>): Promise
   }
 }
 
+test('a tls-server-name that is an IP address is verified, but not sent', async () => {
+  const server = `https://localhost:${port}`;
+  const { socket } = await askOnce({ token: 't' }, { server, 'tls-server-name': '127.0.0.1' });
+  expect((socket as TLSSocket).servername).toBe(false);
+  await askOnce({ token: 't' }, { server, 'tls-server-name': '192.0.2.1' });
+  expect(seen).toHaveLength(1);
+});
+
 test('the client sends impersonation headers for the user, UID, groups and extra fields', async () => {
   const { rawHeaders } = await askOnce({
     token: 't',
