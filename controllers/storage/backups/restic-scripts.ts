@@ -45,11 +45,15 @@ try() {
   timeout 120 restic $options "$@" >scratch/output 2>scratch/errors &
   command=$!
   # timeout does not pass on a signal that arrives just as it starts restic, so the first look comes after a pause.
-  (until sleep 1; said "retrying.*($refused|bucket does not exist)"; do :; done; kill $command) >/dev/null 2>&1 &
+  (seconds=0; until sleep 1; seconds=$((seconds + 1)); is_hopeless $seconds; do :; done; kill $command) >/dev/null 2>&1 &
   watcher=$!
   wait $command && status=0 || status=$?
   kill $watcher 2>/dev/null || true
   return $status
+}
+# A target that accepts no connections gets 30 seconds to return.
+is_hopeless() {
+  said "retrying.*($refused|bucket does not exist)" || { [ "$1" -ge 30 ] && said 'retrying.*(dial tcp|proxyconnect)'; }
 }
 marker() { try -r "$TARGET/marker" --password-file secret/marker-password "$@"; }
 restores_holes() { restic restore --help | grep -q -e --sparse; }

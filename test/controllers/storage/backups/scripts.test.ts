@@ -13,9 +13,9 @@ import { useProxy } from '../../../kit/http-proxy.ts';
 import { needs, program } from '../../../kit/prerequisites.ts';
 
 const cause = 'The Access Key Id you provided does not exist in our records.';
-const retryingRestic = `#!/bin/sh
+const retryingRestic = (error: string): string => `#!/bin/sh
 trap 'printf "Fatal: unable to open config file: context canceled\\nIs there a repository?\\ns3:bucket\\n" >&2; exit 130' TERM
-echo 'Stat(<config/>) returned error, retrying after 1.3s: Stat: ${cause}' >&2
+echo 'Stat(<config/>) returned error, retrying after 1.3s: Stat: ${error}' >&2
 while [ -e "$0" ]; do sleep 0.1; done
 `;
 
@@ -33,8 +33,16 @@ async function failedCheck(target: string, files: Record<string, string>): Promi
 }
 
 it('a refused S3 key is reported with its cause, without waiting for the retries of restic', async () => {
-  expect(await failedCheck('s3:bucket', { restic: retryingRestic })).toContain(
+  expect(await failedCheck('s3:bucket', { restic: retryingRestic(cause) })).toContain(
     `TargetUnreachable: node n1 cannot access the backup target; restic reported: Stat: ${cause}`,
+  );
+});
+
+it('a target that accepts no connections is reported without waiting for the retries of restic', async () => {
+  const error = 'dial tcp 192.0.2.1:443: connect: connection refused';
+  const sleep = '#!/bin/sh\nexec /bin/sleep 0.02\n';
+  expect(await failedCheck('s3:bucket', { restic: retryingRestic(error), sleep })).toContain(
+    `TargetUnreachable: node n1 cannot access the backup target; restic reported: Stat: ${error}`,
   );
 });
 
