@@ -6,6 +6,7 @@ import { sameJson } from '../../../lib/json.ts';
 import type { PolicyBinding } from '../../kinds/admission/binding-fields.ts';
 import type { AdmissionPolicy, PolicySpec } from '../../kinds/admission/policy-fields.ts';
 import { forbidden } from '../../kinds/causes.ts';
+import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiGroupOf, names } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
@@ -34,6 +35,8 @@ export function admitParamRef(call: Call, object: AnyObject, old?: AnyObject): v
   );
   const paramKind = policies.get(policyName)?.parse<AdmissionPolicy>().spec.paramKind;
   const { name, namespace } = paramRef;
+  if (namespace && paramKind && servedKind(call, paramKind)?.namespaced === false)
+    call.warnings.push(`spec.paramRef.namespace: has no effect, because ${paramKind.kind} is cluster-scoped`);
   const verb = name === undefined ? 'list' : 'get';
   const scope = { ...(name && { name }), ...(namespace && { namespace }) };
   if (authorize({ user, verb, ...resourceOf(call, paramKind), ...scope }, backend.grants).allowed) return;
@@ -45,15 +48,14 @@ export function admitParamRef(call: Call, object: AnyObject, old?: AnyObject): v
 }
 
 /** A kind that is not known yet could turn out to be any resource. */
-function resourceOf(
-  { backend }: Call,
-  paramKind: PolicySpec['paramKind'],
-): { group: string; resource: string } {
+function resourceOf(call: Call, paramKind: PolicySpec['paramKind']): { group: string; resource: string } {
   if (!paramKind) return { group: '*', resource: '*' };
-  const { apiVersion, kind } = paramKind;
-  const group = apiGroupOf(apiVersion);
-  return {
-    group,
-    resource: backend.kinds.byKind(group, apiVersion.split('/').at(-1)!, kind)?.kind.plural ?? '*',
-  };
+  return { group: apiGroupOf(paramKind.apiVersion), resource: servedKind(call, paramKind)?.plural ?? '*' };
+}
+
+function servedKind(
+  { backend }: Call,
+  { apiVersion, kind }: NonNullable<PolicySpec['paramKind']>,
+): AnyKind | undefined {
+  return backend.kinds.byKind(apiGroupOf(apiVersion), apiVersion.split('/').at(-1)!, kind)?.kind;
 }

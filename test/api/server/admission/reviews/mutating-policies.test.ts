@@ -70,6 +70,16 @@ const broken = setData('a', 'object.missing');
 const withParams = { paramKind: { apiVersion: 'v1', kind: 'ConfigMap' } };
 
 describe('the API', () => {
+  it('warns of a namespace for parameters that have none', async () => {
+    await created(policies, policyOf([label], { spec: { paramKind: { apiVersion: 'v1', kind: 'Node' } } }));
+    const paramRef = { name: 'n1', namespace: 'default', parameterNotFoundAction: 'Allow' };
+    const { headers } = await server.post(bindings, {
+      metadata: { name: 'p' },
+      spec: { policyName: 'p', paramRef },
+    });
+    expect(String(headers['warning'])).toContain('spec.paramRef.namespace: has no effect');
+  });
+
   it.each(['v1', 'v1beta1', 'v1alpha1'])(
     'takes a policy in %s, and serves it in every version',
     async (written) => {
