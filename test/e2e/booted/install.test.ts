@@ -146,13 +146,12 @@ describe(`a freshly installed ${release} machine`, options, () => {
   });
 
   it('lists the ports that ufw blocks in gantry doctor', async () => {
-    await machine.run(
-      'apt-get install -y --no-install-recommends ufw; ufw allow 6443/tcp; ufw --force enable',
-    );
+    await machine.run('apt-get install -y --no-install-recommends ufw; ufw --force enable');
+    // The machine has a public address, so the connections to etcd and the agent pass through WireGuard.
     expect((await doctor('--only', 'host')).host).toContainEqual(
       expect.objectContaining({
         status: 'warning',
-        message: expect.stringMatching(/^ufw blocks TCP 2379, 2380, 10250,/),
+        message: expect.stringMatching(/^ufw blocks TCP 6443, which/),
       }),
     );
   });
@@ -160,6 +159,7 @@ describe(`a freshly installed ${release} machine`, options, () => {
   it('serves behind ufw with the rules of the manual', async () => {
     expect((await machine.try(curl)).exitCode).toBe(28);
     await machine.run('ufw allow from 198.51.100.0/24 to any port 6443,2379,2380,10250 proto tcp');
+    await machine.run('ufw allow from 10.64.0.0/12 to any port 6443 proto tcp');
     await machine.run('ufw allow 80,443/tcp');
     await isServed();
     await vi.waitFor(
