@@ -138,13 +138,11 @@ describe('three servers of 0.1.0', { ...needs(root, hasHistory), timeout: 1_200_
     );
   });
 
-  it("refuse to go back while the system's etcd cannot open the data", async ({ skip }) => {
-    const { stdout } = await execa('etcd', ['--version']);
-    skip(!stdout.includes('Version: 3.4.'), "the system's etcd is new enough");
+  it('refuse to go back by two minor versions', async () => {
     const before = servers.map(({ parts }) => parts);
     await expect(
       servers[0].run('upgrade', '--force', '--to', join(previous[1]!, '../../..')),
-    ).rejects.toThrow(/needs etcd 3\.5, but the build runs the system's etcd, which has the version 3\.4/);
+    ).rejects.toThrow('at most two minor versions up, or one down');
     expect(servers.map(({ parts }) => parts)).toEqual(before);
   });
 });
