@@ -42,7 +42,8 @@ const adapter: TemplateAdapter<void> = {
     },
   ],
   survivesNodeLoss: true,
-  version: async ({ client }) => (await client.run(sql('select version()'))).replace(/-.*/, ''),
+  // The program comes from Debian, whose mirrors can differ in the patch version.
+  version: async ({ client }) => /^\d+\.\d+\./.exec(await client.run(sql('select version()')))![0],
   async backUp(rig) {
     await Promise.all(claims.map((claim) => rig.act(`volume backup ${claim}`)));
   },
