@@ -171,7 +171,7 @@ it(
     ).catch(async () => expect(await network()).toEqual(before));
     // The periodic checks of the firewall keep one worker (nodeagent/syscalls/workers.ts) from expiring.
     await eventually('the agent has at most one child, an idle worker', () => {
-      expect([[], ['perl']]).toContainEqual(children());
+      expect([[], ['gantry-syscalls']]).toContainEqual(children());
       return true;
     });
     await eventually('descriptors are as before', () => {
