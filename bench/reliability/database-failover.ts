@@ -1,11 +1,9 @@
 /** Cuts the power of the primary of the template postgresql under load, and measures how long no write commits. */
 import { parseArgs } from 'node:util';
-import { databaseCluster } from '../../test/e2e/catalog/database-cluster.ts';
+import { databaseCluster, pgbench } from '../../test/e2e/catalog/database-cluster.ts';
 import { interruptible } from '../kit/interruptible.ts';
 import type { Table } from '../kit/table.ts';
 import { UsageError } from '../kit/usage-error.ts';
-
-const pgbench = '/usr/lib/postgresql/17/bin/pgbench "$URL"';
 
 /** Runs the benchmark. Flag: `--rounds 3`. Exits with 1 if an acknowledged row is lost. */
 export async function run(args: string[]): Promise<Table[]> {

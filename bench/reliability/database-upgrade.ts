@@ -1,11 +1,9 @@
 /** Upgrades the template postgresql from version 15 to 17 under load, and measures how long no write commits. */
 import { parseArgs } from 'node:util';
-import { databaseCluster } from '../../test/e2e/catalog/database-cluster.ts';
+import { databaseCluster, pgbench } from '../../test/e2e/catalog/database-cluster.ts';
 import { interruptible } from '../kit/interruptible.ts';
 import type { Table } from '../kit/table.ts';
 import { UsageError } from '../kit/usage-error.ts';
-
-const pgbench = '/usr/lib/postgresql/17/bin/pgbench "$URL"';
 
 /** Runs the benchmark. Flag: `--scale 10`, pgbench's unit of about 15 MB. Exits with 1 if an acknowledged row is lost. */
 export async function run(args: string[]): Promise<Table[]> {

@@ -10,6 +10,9 @@ const clients = {
   mariadb: 'MYSQL_PWD=$PASSWORD timeout 30 mariadb -h db -u app app -Ne "$1"',
 };
 
+/** Runs pgbench against the template `postgresql`, in the client's container. */
+export const pgbench = '/usr/lib/postgresql/17/bin/pgbench "$URL"';
+
 export type DatabaseCluster = Awaited<ReturnType<typeof databaseCluster>>;
 
 export async function databaseCluster(template: keyof typeof clients) {
