@@ -9,6 +9,7 @@
  */
 import { type LookupAddress, lookup } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
+import { bareHost } from './ip-address.ts';
 
 const refusedRanges = [
   '0.0.0.0/8',
@@ -98,7 +99,7 @@ export class AddressGuard {
    * IP literals.
    */
   check(host: string): void {
-    const address = host.replace(/^\[|\]$/g, '');
+    const address = bareHost(host);
     const problem = isIP(address) === 0 ? undefined : this.problemOf(address);
     if (problem) throw new Error(`destination not allowed: ${problem}`);
   }

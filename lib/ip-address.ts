@@ -42,6 +42,11 @@ export function urlHost(host: string): string {
   return isIP(host) === 6 ? `[${host}]` : host;
 }
 
+/** Returns the host of a URL without the brackets around an IPv6 address. */
+export function bareHost(host: string): string {
+  return host.replace(/^\[|\]$/g, '');
+}
+
 /** Joins a host and port: `10.0.0.1:80` or `[fd00::1]:80`. */
 export function hostAndPort(host: string, port: number | string): string {
   return `${urlHost(host)}:${port}`;

@@ -3,7 +3,7 @@ import { checkServerIdentity } from 'node:tls';
 import { Channel, type ClientOptions, credentials } from '@grpc/grpc-js';
 import { noop } from 'cockatiel';
 import type { IOptions } from 'etcd3';
-import { familyOf } from '../../lib/ip-address.ts';
+import { bareHost, familyOf } from '../../lib/ip-address.ts';
 
 export interface EtcdTls {
   ca: Buffer;
@@ -47,7 +47,7 @@ export function clientOptions(endpoint: string, tls: EtcdTls | undefined): IOpti
  * placeholder, and checks the certificate against the address. etcd3 has no option for that check.
  */
 function tlsOptions(endpoint: string, { ca, cert, key }: EtcdTls): ClientOptions {
-  const host = endpoint.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+  const host = bareHost(endpoint.replace(/:\d+$/, ''));
   const secure = credentials.createSsl(ca, key, cert, {
     checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
   });

@@ -16,6 +16,7 @@ import { connect as connectTls, type SecureContext, type TLSSocket } from 'node:
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { bareHost } from '../../lib/ip-address.ts';
 import { ignore } from '../../lib/logger.ts';
 import { connectOptions } from '../../lib/outbound/connect-options.ts';
 import type { ConnectOptions } from '../access/connector.ts';
@@ -63,7 +64,7 @@ export class Http2Connection {
   #lastDataMs: number;
 
   constructor(server: URL, tls: TlsOptions, clock: Clock) {
-    const host = server.hostname.replace(/^\[|\]$/g, '');
+    const host = bareHost(server.hostname);
     const address = { host, port: Number(server.port || 443), ...(isIP(host) ? {} : { servername: host }) };
     this.secureContext = tls.secureContext;
     this.#host = host;

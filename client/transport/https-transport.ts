@@ -8,6 +8,7 @@ import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { bareHost } from '../../lib/ip-address.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
 import { Connector } from '../access/connector.ts';
 import { DeadConnection, HttpsExchange } from './https-exchange.ts';
@@ -97,7 +98,7 @@ export class HttpsTransport implements Transport {
     const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) };
     const outgoing = httpsRequest({
       ...connection,
-      host: this.#base.hostname.replace(/^\[|\]$/g, ''),
+      host: bareHost(this.#base.hostname),
       port: this.#base.port || 443,
       path: this.#base.pathname.replace(/\/$/, '') + path,
       method,

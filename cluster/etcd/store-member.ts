@@ -8,7 +8,7 @@
 
 import { join } from 'node:path';
 import { parseStoreAddress } from '../../api/store/open-store.ts';
-import { hostAndPort } from '../../lib/ip-address.ts';
+import { bareHost, hostAndPort } from '../../lib/ip-address.ts';
 import { etcdClientPort, etcdPeerPort } from '../default-ports.ts';
 
 export interface StoreMember {
@@ -51,7 +51,7 @@ export const localEndpoint = clientEndpoint({ address: '127.0.0.1' });
 
 /** Returns the host of a URL or of `host:port`, without the brackets of an IPv6 address. */
 export function addressIn(place: string): string {
-  return new URL(place.includes('://') ? place : `https://${place}`).hostname.replace(/^\[|\]$/g, '');
+  return bareHost(new URL(place.includes('://') ? place : `https://${place}`).hostname);
 }
 
 /** Returns the etcd endpoints in a URL built by `storeUrl`. */

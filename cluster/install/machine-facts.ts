@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { ifMissing } from '../../lib/errors.ts';
-import { isInRange, parseRange } from '../../lib/ip-address.ts';
+import { bareHost, isInRange, parseRange } from '../../lib/ip-address.ts';
 import { parseIpv6Routes, parseRoutes } from '../../nodeagent/network/service-route.ts';
 
 export interface MachineFacts {
@@ -68,7 +68,7 @@ export interface Connection {
 /** Connects to `url`. Throws if the connection fails. */
 export async function connectionTo(url: string): Promise<Connection> {
   const { hostname, port } = new URL(url);
-  const socket = connect({ host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 443) });
+  const socket = connect({ host: bareHost(hostname), port: Number(port || 443) });
   try {
     await once(socket, 'connect');
     return { local: socket.localAddress ?? '', remote: socket.remoteAddress ?? '' };

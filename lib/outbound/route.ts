@@ -10,7 +10,7 @@ import { isIP, type LookupFunction } from 'node:net';
 import { promisify } from 'node:util';
 import { addressRanges } from '../address-guard.ts';
 import { messageOf } from '../errors.ts';
-import { isLoopback } from '../ip-address.ts';
+import { bareHost, isLoopback } from '../ip-address.ts';
 import type { OutboundVariables } from './environment.ts';
 
 export interface Endpoint {
@@ -35,7 +35,7 @@ export interface Guard {
 
 export function endpointOf({ hostname, port, protocol }: URL): Endpoint {
   return {
-    host: hostname.replace(/^\[|\]$/g, ''),
+    host: bareHost(hostname),
     port: port === '' ? (protocol === 'https:' ? 443 : 80) : Number(port),
   };
 }
@@ -96,7 +96,7 @@ export function listsHost(list: string | undefined, { host, port }: Endpoint): b
       if (entry === '*') return true;
       const [, pattern = entry, onlyPort] = /^(\[.+\]|[^:]+)(?::(\d+))?$/.exec(entry) ?? [];
       if (pattern === '' || (onlyPort !== undefined && Number(onlyPort) !== port)) return false;
-      return isIP(name) ? hasAddress(pattern.replace(/^\[|\]$/g, ''), name) : hasName(pattern, name);
+      return isIP(name) ? hasAddress(bareHost(pattern), name) : hasName(pattern, name);
     });
 }
 

@@ -17,6 +17,7 @@ import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { bareHost } from '../../lib/ip-address.ts';
 import type { Cgroups } from '../cgroup/control-groups.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
@@ -106,7 +107,7 @@ export class ApiAccess {
     const { hostname, port } = new URL(server);
     const number = port === '' ? '443' : port;
     this.variables = {
-      KUBERNETES_SERVICE_HOST: hostname.replace(/^\[|\]$/g, ''),
+      KUBERNETES_SERVICE_HOST: bareHost(hostname),
       KUBERNETES_SERVICE_PORT: number,
       KUBERNETES_SERVICE_PORT_HTTPS: number,
     };

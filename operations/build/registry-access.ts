@@ -10,6 +10,7 @@ import { credentialsOf } from '../../client/access/credentials.ts';
 import { knownServers } from '../../client/access/known-servers.ts';
 import { requestServer } from '../../client/transport/server-request.ts';
 import { systemClock } from '../../lib/clock.ts';
+import { bareHost } from '../../lib/ip-address.ts';
 import { readAll } from '../../lib/read-all.ts';
 import { type BuildTools, type ToolRequest, withPrivateDirectory } from './build-tools.ts';
 import { findStored } from './cluster-images.ts';
@@ -42,9 +43,7 @@ export function withRegistryLogin<T>(
     };
     for (const [name, text] of Object.entries(files))
       if (text) await writeFile(join(directory, name), text, { mode: 0o600 });
-    const direct = [env['NO_PROXY'] || env['no_proxy'] || [], hostname.replace(/^\[|\]$/g, '')]
-      .flat()
-      .join(',');
+    const direct = [env['NO_PROXY'] || env['no_proxy'] || [], bareHost(hostname)].flat().join(',');
     return work({
       directory,
       urlOf: (name) => `docker://${host}/${namespace}/${repositoryOf(name)}${versionSuffix(name)}`,

@@ -1,7 +1,7 @@
 /** Kubernetes' CEL libraries of URLs, IP addresses and ranges. */
 import { BlockList } from 'node:net';
 import type { Environment } from '@marcbachmann/cel-js';
-import { addressText, canonicalAddress, familyOf, networkOf } from '../../../lib/ip-address.ts';
+import { addressText, bareHost, canonicalAddress, familyOf, networkOf } from '../../../lib/ip-address.ts';
 
 /** A URL as Go's url.ParseRequestURI accepts it: an absolute URL or an absolute path. */
 class Url {
@@ -30,7 +30,7 @@ export function urls(environment: Environment): void {
     .registerFunction('isURL(string): bool', (text: string) => Url.isUrl(text))
     .registerFunction('Url.getScheme(): string', (url: Url) => url.part('protocol').slice(0, -1))
     .registerFunction('Url.getHost(): string', (url: Url) => url.part('host'))
-    .registerFunction('Url.getHostname(): string', (url: Url) => url.part('hostname').replace(/^\[|\]$/g, ''))
+    .registerFunction('Url.getHostname(): string', (url: Url) => bareHost(url.part('hostname')))
     .registerFunction('Url.getPort(): string', (url: Url) => url.part('port'))
     .registerFunction('Url.getQuery(): map', ({ text }: Url) => {
       const query = Object.create(null) as Record<string, string[]>;

@@ -8,6 +8,7 @@
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { bareHost } from '../../../lib/ip-address.ts';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { agentTunnelProtocol } from '../../kinds/nodes/wireguard-peers.ts';
@@ -99,7 +100,7 @@ const shownOfNodes = /^\/(healthz|metrics|stats)(\/|$)/;
 async function tunnelToAgent({ user, request }: Call, node: Node): Promise<ApiResponse> {
   if (!isAdmin(user)) throw new ApiError('Forbidden', "only administrators may connect to a node's agent");
   const { hostname, port } = new URL(agentAddress(node));
-  const socket = connect({ host: hostname.replace(/^\[|\]$/g, ''), port: Number(port), keepAlive: true });
+  const socket = connect({ host: bareHost(hostname), port: Number(port), keepAlive: true });
   try {
     await once(socket, 'connect', { signal: AbortSignal.any([request.signal, AbortSignal.timeout(10_000)]) });
   } catch (error) {

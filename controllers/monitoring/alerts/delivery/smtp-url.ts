@@ -1,5 +1,6 @@
 /** Parses the URL of the cluster's mail server. */
 import { unescape as percentDecode } from 'node:querystring';
+import { bareHost } from '../../../../lib/ip-address.ts';
 
 export interface SmtpServer {
   host: string;
@@ -25,7 +26,7 @@ export function parseSmtpUrl(text: string): SmtpServer | undefined {
   if (hostname === '') return undefined;
   const [user = '', pass = ''] = login.split(/:(.*)/).map((part) => percentDecode(part));
   return {
-    host: hostname.replace(/^\[|\]$/g, ''),
+    host: bareHost(hostname),
     ...(port === '' ? {} : { port: Number(port) }),
     secure: protocol === 'smtps:',
     ...(user === '' ? {} : { auth: { user, pass } }),
