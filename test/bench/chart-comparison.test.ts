@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { submitterAnnotation } from '../../api/kinds/tasks/attribution.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { State, Step } from '../../bench/kit/charts/chart-state.ts';
 import { compareRuns, randomFields } from '../../bench/kit/charts/compare-runs.ts';
@@ -50,4 +51,15 @@ test('a guard explains only the difference that it names', () => {
   });
   expect(kept('uninstall', 'ConfigMap').differences).toHaveLength(1);
   expect(kept('install', 'PersistentVolumeClaim').differences).toHaveLength(1);
+});
+
+test('the user who submitted a workload may differ, but no annotation of the chart', () => {
+  const differences = (annotation: string): string[] => {
+    const run = (value: string) => [
+      state('install', object('Job', {}, { annotations: { [annotation]: value } })),
+    ];
+    return compareRuns(run('admin'), run('deployer'), new Map()).differences;
+  };
+  expect(differences(submitterAnnotation)).toEqual([]);
+  expect(differences('example.com/owner')).toHaveLength(1);
 });

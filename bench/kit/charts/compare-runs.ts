@@ -44,6 +44,8 @@ const serverAnnotations = [
   'gantry.dev/volume-node',
   'gantry.dev/host-claims',
   'gantry.dev/certificate-end-time',
+  // The two tools act as different users.
+  'gantry.dev/submitter',
 ];
 
 function withoutServerFields({ status: _status, metadata, ...object }: AnyObject): object {
