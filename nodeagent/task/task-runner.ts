@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import { isScript } from '../../api/kinds/tasks/script-annotations.ts';
+import { isVirtualMachine } from '../../api/kinds/tasks/virtual-machine.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { allDone } from '../../lib/all-done.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
@@ -312,11 +313,15 @@ export class TaskRunner {
     this.#oomKillEvent(container);
   }
 
-  /** Returns undefined if the count is unknown: a container engine keeps its cgroups elsewhere. */
+  /**
+   * Returns undefined if the count is unknown. A container engine keeps its cgroups elsewhere, and the cgroup of a
+   * virtual machine does not count the processes that the guest's kernel kills.
+   */
   #hasCountedOomKill(cid: string): boolean | undefined {
     const { node, runtime } = this.#context;
     if (runtime.name === 'cri' || !node.cgroups) return undefined;
-    return node.cgroups.usage(containerCgroup(node, this.record, cid)).oomKills > 0;
+    if (node.cgroups.usage(containerCgroup(node, this.record, cid)).oomKills > 0) return true;
+    return isVirtualMachine(this.record.task.spec.runtimeHandler) ? undefined : false;
   }
 
   /**

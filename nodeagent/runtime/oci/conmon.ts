@@ -38,6 +38,8 @@ export interface SupervisorOptions {
   stdin: 'once' | 'open' | undefined;
   /** The timeout for creating the container. Defaults to one minute. */
   timeoutMs?: number;
+  /** The container's CPU limit, which also slows down its creation. */
+  cpuMilli?: number | undefined;
 }
 
 /**
@@ -47,11 +49,12 @@ export interface SupervisorOptions {
 export async function createUnderConmon(
   options: SupervisorOptions,
 ): Promise<ContainerStartFailure | undefined> {
-  const { timeoutMs = 60_000 } = options;
+  const { timeoutMs = 60_000, cpuMilli } = options;
   const command = [...(options.launcher ?? []), options.conmon, ...argumentsOf(options)];
   const timeout = new AbortController();
   const limit = systemClock.after(timeoutMs, () => {
-    timeout.abort(new Error(`conmon did not create the container within ${timeoutMs} ms`));
+    const hint = cpuMilli && cpuMilli < 100 ? `; its CPU limit of ${cpuMilli}m may be too low` : '';
+    timeout.abort(new Error(`conmon did not create the container within ${timeoutMs} ms${hint}`));
     killConmon(options);
   });
   const start = hasWorkers()

@@ -152,6 +152,7 @@ export class OciRuntime implements Runtime {
       runDirectory: container.runDirectory,
       terminal: spec.terminal ?? false,
       stdin: spec.stdin,
+      cpuMilli: spec.limits.cpuMilli,
     });
     if (!refusal && spec.userRange) chownStdioPipes(this.#createdPid(spec.cid), spec);
     if (!refusal && !hasCgroups && (spec.hostPID || holder || spec.processesOf !== undefined))

@@ -48,6 +48,26 @@ describe('a task in a virtual machine', machinePrerequisites, () => {
     ]);
   });
 
+  it("reports a kill at the Pod's own memory limit, and that of a child process", async () => {
+    // The block is larger than the whole guest, whose kernel must not refuse to reserve it.
+    const allocate = 'dd if=/dev/zero of=/dev/null bs=900M count=1';
+    const containers = [
+      shell('main', `exec ${allocate}`),
+      shell('parent', `${allocate}; exit 1`, memory('32Mi')),
+    ];
+    const resources = { limits: { cpu: '400', memory: '128Mi' }, requests: { cpu: '10m' } };
+    await apply('Pod', 'shared', { spec: { restartPolicy: 'Never', resources, containers } });
+    await expectContainers('shared', [
+      { state: { terminated: { exitCode: 137, reason: 'OOMKilled' } } },
+      { state: { terminated: { exitCode: 1, reason: 'Error' } } },
+    ]);
+    await eventuallyPasses(async () =>
+      expect(await output('get', 'events')).toContain(
+        'a process of container parent was killed for lack of memory',
+      ),
+    );
+  });
+
   it('has init containers, a shared PID namespace, sysctls, an encrypted claim, an fsGroup and the time of its node', async () => {
     await apply('StorageClass', 'encrypted', encryptedClass);
     const volumeMounts = [{ name: 'data', mountPath: '/data' }];
@@ -130,7 +150,9 @@ describe('a task in a virtual machine', machinePrerequisites, () => {
     await expectContainers('volumes', [{ ready: true }, { ready: true }]);
     const fill = 'for place in /files /dev/shm; do cat /dev/zero > $place/full; du -m $place/full; done';
     expect(await inside('volumes/main', fill)).toBe('300\t/files/full\n100\t/dev/shm/full');
-    await eventuallyPasses(async () => expect(await output('top', 'task', 'volumes')).toMatch(/ [4-9]\d%$/));
+    await eventuallyPasses(async () =>
+      expect(await output('top', 'task', 'volumes')).toMatch(/Mi +([4-9]\d)% +\1%/),
+    );
     await cluster.gantry(['exec', 'volumes', '-c', 'first', '--', 'kill', '1']);
     await expectContainers('volumes', [
       { ready: true, restartCount: 1 },

@@ -81,7 +81,7 @@ export interface ConfigInputs extends OciConfigInputs {
 
 export type OciStatus = 'absent' | 'created' | 'running' | 'stopped';
 
-export type CreateCommand = Pick<SupervisorOptions, 'runc' | 'runcFlags'>;
+export type CreateCommand = Pick<SupervisorOptions, 'runc' | 'runcFlags' | 'timeoutMs'>;
 
 /** An installed program. The defaults follow the OCI command line, which all runtimes share. */
 export abstract class RuntimeProgram {

@@ -29,10 +29,11 @@ it('the agent kills a hung conmon so that it does not block its task', async () 
     terminal: false,
     stdin: undefined,
     timeoutMs: 500,
+    cpuMilli: 10,
   });
   const pidFile = join(directory, 'conmon.pid');
   const background = await eventually('it hangs', () => identify(Number(readFileSync(pidFile, 'utf8'))));
-  await expect(created).rejects.toThrow('within 500 ms');
+  await expect(created).rejects.toThrow('within 500 ms; its CPU limit of 10m may be too low');
   await eventually('it is gone', () => !isRunning(background));
   rmSync(directory, { recursive: true });
 });

@@ -1,4 +1,5 @@
 /** Builds QEMU's command line. */
+import { cpus as nodeCpus } from 'node:os';
 import type { MachineSize } from '../../../../../api/kinds/tasks/virtual-machine.ts';
 import { readIfExists } from '../../../../cgroup/cgroup-files.ts';
 import { sharedMemoryBytes as defaultSharedBytes } from '../../../runtime.ts';
@@ -9,6 +10,8 @@ import { exportTag } from './guest-system.ts';
 const guestOverheadMiB = 112;
 /** The node's page tables grow with the guest's memory, and count against the task's limit. */
 const guestShare = 0.99;
+/** A microvm needs an IOMMU for more. */
+const maxCpus = 255;
 
 /** Returns the flags of a machine without devices. The last is the kernel's command line. `boot` has its files. */
 export function machineFlags(
@@ -16,18 +19,23 @@ export function machineFlags(
   { hasKvm, boot }: { hasKvm: boolean; boot: string },
 ): string[] {
   const memory = `${Math.ceil((memoryBytes * guestShare) / 2 ** 20) + guestOverheadMiB}M`;
+  // A limit may exceed the node's CPUs, but further processors would only take turns on the same cores.
+  const processors = Math.min(cpus, nodeCpus().length, maxCpus);
   const kernelFlags = [
     'console=ttyS0 quiet panic=-1 reboot=t cryptomgr.notests no_timer_check',
     // The kernel passes a setting that it does not know to process 1, as a variable.
     `shared_memory=${sharedMemoryBytes}`,
     // Huge pages would make the node provide memory that the guest does not use.
     'transparent_hugepage=madvise',
+    // Programs may reserve more than their limit, as they can on a node, whose memory is much larger.
+    'sysctl.vm.overcommit_memory=1',
     ...(hasKvm ? [] : emulatedKernelFlags()),
   ];
   return [
     ...['-nodefaults', '-no-user-config', '-no-reboot', '-display', 'none', '-serial', 'stdio'],
     ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
-    ...['-machine', 'microvm,memory-backend=memory,rtc=on,pit=off,pic=off', '-m', memory, '-smp', `${cpus}`],
+    ...['-machine', 'microvm,memory-backend=memory,rtc=on,pit=off,pic=off', '-m', memory],
+    ...['-smp', `${processors}`],
     ...(hasKvm
       ? ['-accel', 'kvm', '-cpu', 'host']
       : ['-accel', 'tcg,tb-size=48', '-cpu', 'Westmere-v1,+rdrand']),

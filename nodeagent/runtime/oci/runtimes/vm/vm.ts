@@ -115,7 +115,7 @@ class VirtualMachines extends Runc {
   override async createCommand(container: OciContainer): Promise<CreateCommand> {
     if (!container.holder) return super.createCommand(container);
     const flags = [...clientFlags(container), `--oom-file=${oomFile(container)}`];
-    return { runc: await findTool('perl'), runcFlags: flags };
+    return { runc: await findTool('perl'), runcFlags: flags, timeoutMs: bootTimeoutMs };
   }
 
   override async start(
