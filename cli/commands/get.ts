@@ -23,10 +23,11 @@ export const get: CommandFunction<GetOptions> = async (context, args, given) => 
   if (given.at !== undefined && (given.cluster !== undefined || given.allClusters))
     throw new UsageError('--at cannot be combined with --cluster or --all-clusters');
   const own = await context.session();
-  const session = given.cluster === undefined ? own : await memberSession(own, given.cluster);
+  const claims = await claimArguments(args, own.discovery);
+  const targets = await parseTargets(claims ?? args, own.discovery);
+  const scope = targets.some(({ resource }) => resource.namespaced) ? 'namespace' : 'visible';
+  const session = given.cluster === undefined ? own : await memberSession(own, given.cluster, scope);
   const options = await atRevision(given, session, context);
-  const claims = await claimArguments(args, session.discovery);
-  const targets = await parseTargets(claims ?? args, session.discovery);
   checkSelectors(targets, options);
   if (options.allClusters) {
     const { getAllClusters } = await import('../fleet/get-all-clusters.ts');

@@ -5,14 +5,14 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { listMembers, workloadClient } from '../../operations/fleet/member-client.ts';
+import { workloadClient } from '../../operations/fleet/member-client.ts';
 import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { fetchTable, type Query, type Table } from '../../operations/objects/table-source.ts';
 import type { CommandContext } from '../command.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { headerCells, rowCells } from '../output/table-view.ts';
-import { readMembers } from './read-members.ts';
+import { membersIn, readMembers } from './read-members.ts';
 
 /**
  * Annotation on listed objects, set by `gantry get --all-clusters`. The object's cluster, in formats other than
@@ -28,13 +28,19 @@ export async function getAllClusters(
   if (options.watch || options.watchOnly || options.sortBy || options.cluster)
     throw new UsageError('--all-clusters cannot be combined with --cluster, --sort-by or -w');
   const format = parseOutputFormat(options.output);
-  const { client: hub, namespace } = await context.session();
-  const members = await listMembers(hub, options.allNamespaces ? undefined : namespace);
+  const hub = await context.session();
+  const isNamespaced = queries.some(({ resource }) => resource.namespaced);
+  const { members } = await membersIn(
+    hub,
+    options.allNamespaces ? 'all' : isNamespaced ? 'namespace' : 'visible',
+  );
   const fromAll = <T>(read: (access: { client: Client }, query: Query) => Promise<T>) =>
     readMembers(members, context.io, async (member) => {
       const results: T[] = [];
       for (const query of queries.flatMap((each) => perNamespace(each, member))) {
-        const result = await read({ client: workloadClient(hub, member) }, query).catch(undefinedIfNotFound);
+        const result = await read({ client: workloadClient(hub.client, member) }, query).catch(
+          undefinedIfNotFound,
+        );
         if (result) results.push(result);
       }
       return results;

@@ -2,12 +2,13 @@
 import type { MemberSummary } from '../../api/kinds/fleet/member-state.ts';
 import { workloadClient } from '../../operations/fleet/member-client.ts';
 import type { Session } from '../session.ts';
-import { selectMembers } from './read-members.ts';
+import { type MemberScope, selectMembers } from './read-members.ts';
 
 export async function memberSession(
   hub: Session,
   name: string,
+  scope: MemberScope = 'namespace',
 ): Promise<Session & { member: MemberSummary }> {
-  const [member] = (await selectMembers(hub.client, hub.namespace, name)) as [MemberSummary];
+  const [member] = (await selectMembers(hub, scope, name)) as [MemberSummary];
   return { ...hub, member, client: workloadClient(hub.client, member) };
 }

@@ -1,11 +1,11 @@
 /** Reads from member clusters, for `--all-clusters` and `--cluster`. A member that fails does not hide the others. */
 import type { MemberSummary } from '../../api/kinds/fleet/member-state.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
-import type { Client } from '../../client/client.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Output } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { listMembers } from '../../operations/fleet/member-client.ts';
 import { exitCodes, failureText, reportFailure } from '../output/failure.ts';
+import type { Session } from '../session.ts';
 
 export interface MemberOptions {
   cluster?: string | undefined;
@@ -18,13 +18,34 @@ export function selectsMembers({ cluster, allClusters }: MemberOptions): boolean
   return cluster !== undefined || allClusters === true;
 }
 
-/** Returns the members that the namespace may use, or all members; with `name`, only that one. */
+/**
+ * Selects the members of the current namespace, or those of all namespaces. `visible` is for what belongs to no
+ * namespace. It selects all members, unless the user has named a namespace or may not list them all.
+ */
+export type MemberScope = 'namespace' | 'all' | 'visible';
+
+/** Also returns the namespace whose members these are, unless they are all members. */
+export async function membersIn(
+  hub: Session,
+  scope: MemberScope,
+): Promise<{ members: MemberSummary[]; namespace: string | undefined }> {
+  const isAll = scope === 'all' || (scope === 'visible' && !hub.namespaceFlag);
+  const namespace = isAll ? undefined : hub.namespace;
+  try {
+    return { members: await listMembers(hub.client, namespace), namespace };
+  } catch (error) {
+    if (scope === 'visible' && isAll && hasReason(error, 'Forbidden')) return membersIn(hub, 'namespace');
+    throw error;
+  }
+}
+
+/** Returns the members in the scope; with `name`, only that one. Throws if there is none. */
 export async function selectMembers(
-  hub: Client,
-  namespace: string | undefined,
+  hub: Session,
+  scope: MemberScope,
   name: string | undefined,
 ): Promise<MemberSummary[]> {
-  const members = await listMembers(hub, namespace);
+  const { members, namespace } = await membersIn(hub, scope);
   const selected = members.filter((member) => name === undefined || member.name === name);
   if (selected.length > 0) return selected;
   const missing = name === undefined ? 'no member cluster found' : `member cluster "${name}" not found`;

@@ -32,6 +32,7 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { workloadClient } from '../../operations/fleet/member-client.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import type { MemberScope } from '../fleet/read-members.ts';
 import { readMembers, selectMembers, selectsMembers } from '../fleet/read-members.ts';
 import { exitCodes } from '../output/failure.ts';
 import { type TopOptions, topPast } from './top-history.ts';
@@ -81,7 +82,11 @@ export const topNodes: CommandFunction<TopOptions> = async (context, args, optio
     'RECLAIMED',
   ];
   const selection = selectionOf(args, options);
-  return report(context, options, { header, read: (client) => nodeLines(client, selection) });
+  return report(context, options, {
+    header,
+    scope: 'visible',
+    read: (client) => nodeLines(client, selection),
+  });
 };
 
 async function nodeLines(client: Client, selection: Selection): Promise<Line[]> {
@@ -155,7 +160,7 @@ export const topTasks: CommandFunction<TopOptions> = async (context, args, optio
     const lines = namespaces.map((namespace) => namespaceLines(client, namespace, selection));
     return (await Promise.all(lines)).flat();
   };
-  return report(context, options, { header, read });
+  return report(context, options, { header, scope: options.allNamespaces ? 'all' : 'namespace', read });
 };
 
 /** Returns the rows of the tasks in a namespace, or in all namespaces. */
@@ -172,6 +177,7 @@ async function namespaceLines(
 
 interface Report {
   header: string[];
+  scope: MemberScope;
   /** Returns the rows of one cluster. An undefined namespace stands for all. */
   read: (client: Client, namespaces: readonly (string | undefined)[]) => Promise<Line[]>;
 }
@@ -180,17 +186,17 @@ interface Report {
 async function report(
   context: CommandContext,
   options: TopOptions,
-  { header, read }: Report,
+  { header, scope, read }: Report,
 ): Promise<number> {
-  const { client, namespace: own } = await context.session();
-  const namespace = options.allNamespaces ? undefined : own;
+  const session = await context.session();
+  const { client, namespace } = session;
   if (!selectsMembers(options)) {
-    const lines = await read(client, [namespace]);
+    const lines = await read(client, [options.allNamespaces ? undefined : namespace]);
     if (lines.length === 0) throw new ApiError('NotFound', await whyNothing(client));
     print(context, header, lines, options);
     return exitCodes.ok;
   }
-  const members = await selectMembers(client, namespace, options.cluster);
+  const members = await selectMembers(session, scope, options.cluster);
   const { items, exitCode } = await readMembers(members, context.io, (member) =>
     read(workloadClient(client, member), member.namespaces),
   );

@@ -1,5 +1,4 @@
 /** `gantry why --all-clusters`, and `--cluster` without an object: lists what is wrong in member clusters. */
-import { hasReason } from '../../api/meta/api-error.ts';
 import { listMemberProblems } from '../../operations/why/member-problems.ts';
 import type { CommandContext } from '../command.ts';
 import { readMembers, selectMembers } from '../fleet/read-members.ts';
@@ -10,15 +9,10 @@ export async function whyMembers(
   { io, clock, session }: CommandContext,
   { cluster, json }: { cluster: string | undefined; json: boolean },
 ): Promise<number> {
-  const { client: hub, namespace, namespaceFlag } = await session();
-  const members = await selectMembers(hub, namespaceFlag ? namespace : undefined, cluster).catch(
-    (error: unknown) => {
-      if (namespaceFlag || !hasReason(error, 'Forbidden')) throw error;
-      return selectMembers(hub, namespace, cluster);
-    },
-  );
+  const hub = await session();
+  const members = await selectMembers(hub, 'visible', cluster);
   const { items, exitCode } = await readMembers(members, io, async (member) => [
-    { namespaces: member.namespaces, ...(await listMemberProblems(hub, member, clock.now())) },
+    { namespaces: member.namespaces, ...(await listMemberProblems(hub.client, member, clock.now())) },
   ]);
   for (const [name, { warnings }] of items)
     warnings.map((warning) => `member cluster "${name}": ${warning}`).forEach(printWarnings(io));

@@ -59,6 +59,10 @@ export const why: CommandFunction<WhyOptions> = async (context, args, options) =
     };
     const { diagnosis, details } = await diagnoseInDetail(reference, request);
     diagnosis.remedies = inSameCluster(diagnosis.remedies, options);
+    if (options.cluster !== undefined && diagnosis.warnings.length > 0)
+      diagnosis.warnings.push(
+        `the hub serves only part of a member's data to any user; for a complete answer, ask ${options.cluster} directly`,
+      );
     diagnosis.warnings.forEach(printWarnings(io));
     io.out(json ? diagnosisJson(diagnosis) : diagnosisText(diagnosis, details, clock.now()));
   }

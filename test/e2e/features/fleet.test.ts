@@ -349,6 +349,20 @@ describe('a hub with a Gantry and a Kubernetes member', needs(program('kube-apis
         );
     });
 
+    it('include the nodes of a member that the current namespace may not use', async () => {
+      const use = (name: string) => hub.kubectl('config', 'set-context', '--current', `--namespace=${name}`);
+      expect(await use('kube-public')).toMatchObject({ exitCode: 0 });
+      onTestFinished(async () => void (await use(namespace)));
+      for (const command of ['top nodes', 'get nodes']) {
+        const nodes = async (flags: string) => (await hub.gantry(`${command} ${flags}`.split(' '))).stdout;
+        await eventuallyPasses(async () =>
+          expect(await nodes('--all-clusters')).toMatch(/^lyon +n1 .*^paris +n1 /ms),
+        );
+        expect(await nodes('--cluster lyon')).toMatch(/\bn1 /);
+        expect(await nodes('--all-clusters -n kube-public')).not.toContain('lyon');
+      }
+    });
+
     it('appear in one list of problems, also while a member is cut off', async () => {
       await new TestNamespace(paris, namespace).apply(service('crasher', 'exit 3'));
       const spec = { tcp: { host: 'missing', port: 80 }, periodSeconds: 5 };
