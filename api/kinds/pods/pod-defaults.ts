@@ -3,6 +3,7 @@
  * the same in both. Pods and pod templates have Kubernetes' defaults, and get those of tasks when they are
  * converted. The functions mutate their argument, and load no schema.
  */
+
 import { sameJson } from '../../../lib/json.ts';
 import type { LabelSelector } from '../../meta/label-selector.ts';
 import type { ResourceList } from '../../meta/quantity.ts';
@@ -11,6 +12,7 @@ import { defaultLegacySource } from '../protobuf/legacy-volume-rules.ts';
 import { roundUpToMilli } from '../resource-rules.ts';
 import { resourceFieldRefs } from '../tasks/resource-field-refs.ts';
 import type { AffinityTerm } from '../tasks/task-affinity.ts';
+import { requestsWithDefaults } from '../tasks/task-request.ts';
 import { defaultTaskResources } from '../tasks/task-resources.ts';
 import type { Toleration } from '../tasks/task-spec.ts';
 import { containerDefaults } from './container-defaults.ts';
@@ -60,12 +62,10 @@ export function addPodOnlyDefaults(spec: PodSpec): void {
   defaultTaskResources(spec);
 }
 
-/** Sets each request that has only a limit to that limit. The scheduler does not allocate `pids`. */
+/** Sets each request that has only a limit to that limit. */
 function addDefaultRequests(spec: PodSpec): void {
   for (const { resources } of [...spec.containers, ...(spec.initContainers ?? [])]) {
-    if (!resources?.limits) continue;
-    const { pids: _pids, ...limits } = resources.limits;
-    resources.requests = { ...limits, ...resources.requests };
+    if (resources?.limits) resources.requests = requestsWithDefaults(resources);
   }
 }
 

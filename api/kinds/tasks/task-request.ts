@@ -5,7 +5,7 @@
  */
 
 import { sumBy } from '../../../lib/sum.ts';
-import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
+import { addAmounts, type ResourceAmounts, type ResourceList, resourceAmounts } from '../../meta/quantity.ts';
 import type { Container, ContainerPort, InitContainer } from './task-container.ts';
 import { isHugePages, type ResourcePart, type SizedSpec } from './task-resources.ts';
 
@@ -157,4 +157,16 @@ export function taskHostPorts({ containers, initContainers = [], hostNetwork = t
       .map(hostPortKey),
   );
   return [...new Set(all)];
+}
+
+/**
+ * Returns a container's requests, with the limit of each resource that has no request. The scheduler does not allocate
+ * `pids`, so it cannot be requested; only the kernel enforces that limit.
+ */
+export function requestsWithDefaults({
+  limits = {},
+  requests,
+}: Partial<Record<'limits' | 'requests', ResourceList | undefined>>): ResourceList {
+  const { pids: _pids, ...schedulable } = limits;
+  return { ...schedulable, ...requests };
 }

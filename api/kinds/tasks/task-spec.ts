@@ -49,6 +49,7 @@ import {
   hostPortKey,
   isNodePort,
   requestsDynamicPort,
+  requestsWithDefaults,
   withoutAddress,
 } from './task-request.ts';
 import { validateTaskResources } from './task-resource-rules.ts';
@@ -263,7 +264,7 @@ export type Toleration = Static<typeof tolerationShape>;
 export function defaultTemplateSpec(spec: TemplateSpec): void {
   for (const container of [...spec.containers, ...(spec.initContainers ?? [])]) {
     const { requests, limits } = container.resources;
-    if (limits) container.resources.requests = { ...schedulable(limits), ...requests };
+    if (limits) container.resources.requests = requestsWithDefaults({ limits, requests });
   }
   // Treat a volume that has only a name as an emptyDir. YAML that has `emptyDir:` instead of `emptyDir: {}`
   // produces such a volume.
@@ -271,15 +272,6 @@ export function defaultTemplateSpec(spec: TemplateSpec): void {
     if (Object.keys(volume).every((field) => field === 'name')) volume.emptyDir = {};
   // Kubernetes serializes an unset `resourceFieldRef.divisor` as 0, so treat 0 as unset.
   for (const ref of resourceFieldRefs(spec)) if (ref.divisor === '0') delete ref.divisor;
-}
-
-/**
- * Returns the limits without `pids`. The scheduler does not allocate `pids`, so it cannot be requested; only
- * the kernel enforces that limit.
- */
-function schedulable(limits: Record<string, string>): Record<string, string> {
-  const { pids: _pids, ...rest } = limits;
-  return rest;
 }
 
 type Gated = Pick<TemplateSpec, 'schedulingGates'>;

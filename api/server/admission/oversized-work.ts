@@ -3,6 +3,7 @@
  * queue can admit. The author may be unable to list nodes, and would otherwise learn this only by waiting. Nodes and
  * limits can change, so nothing is rejected.
  */
+
 import { templateResources } from '../../kinds/autoscaling/pool-template.ts';
 import { gangOf } from '../../kinds/jobs/job-state.ts';
 import { names } from '../../kinds/names.ts';
@@ -10,7 +11,7 @@ import type { Node, NodePool, Queue } from '../../kinds/resources.ts';
 import { QueueTree } from '../../kinds/scheduling/queue-tree.ts';
 import { allocatableOf } from '../../kinds/tasks/devices.ts';
 import type { Container } from '../../kinds/tasks/task-container.ts';
-import { taskRequests } from '../../kinds/tasks/task-request.ts';
+import { requestsWithDefaults, taskRequests } from '../../kinds/tasks/task-request.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { formatAmount, type ResourceAmounts, resourceAmounts, sumAmounts } from '../../meta/quantity.ts';
 import type { Call } from '../call.ts';
@@ -48,10 +49,10 @@ export function warnOfOversizedWork(call: Call, object: AnyObject, old?: AnyObje
 
 function sizeOf({ spec, queue, job }: QueuedWork): Size {
   // In a pod template, a limit without a request is not yet the request.
-  const withRequests = <T extends Container>(container: T): T => {
-    const { limits, requests } = container.resources ?? {};
-    return { ...container, resources: { requests: { ...limits, ...requests } } };
-  };
+  const withRequests = <T extends Container>(container: T): T => ({
+    ...container,
+    resources: { requests: requestsWithDefaults(container.resources ?? {}) },
+  });
   const amounts = taskRequests({
     containers: spec.containers.map(withRequests),
     initContainers: spec.initContainers?.map(withRequests),

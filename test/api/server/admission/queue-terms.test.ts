@@ -226,6 +226,11 @@ describe('work that can never start', () => {
     ]);
   });
 
+  it('does not include a limit on processes, which no node allocates', async () => {
+    const containers = [{ name: 'main', image: 'busybox', resources: { limits: { pids: '8192' } } }];
+    expect(await warningsOf(Job as never, { template: { spec: { containers } } })).toEqual([]);
+  });
+
   it('gets no warning once a node pool could run it', async () => {
     const resources = { 'example.com/gpu': '1' };
     expect(await jobWarnings(resources)).toEqual([
