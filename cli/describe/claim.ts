@@ -14,11 +14,14 @@ const limitTexts = new Map([
 
 export function describeClaim(claim: PersistentVolumeClaim, nowMs: number): Entry[] {
   const { conditions, ...status } = claim.status;
+  // A user can set the annotation too. Gantry corrects it once the claim has a volume.
+  const isEncrypted =
+    status.phase !== 'Pending' && claim.metadata.annotations?.[encryptedAnnotation] === 'true';
   return [
     ...metadataEntries(claim, nowMs),
     ...line('Used', usageText(claim)),
     ...line('Size limit', limitTexts.get(claim.metadata.annotations?.[sizeLimitAnnotation] ?? '')),
-    ...line('Encrypted', claim.metadata.annotations?.[encryptedAnnotation] === 'true' ? 'yes' : undefined),
+    ...line('Encrypted', isEncrypted ? 'yes' : undefined),
     ...valueEntries({ spec: claim.spec, status }),
     ...conditionEntries(conditions, nowMs),
   ];

@@ -38,6 +38,7 @@ import {
 } from '../value-rules.ts';
 import { holderOf } from './claim-hold.ts';
 import { dataSourceCauses, mirrorDataSource } from './data-source.ts';
+import { encryptedAnnotation, encryptedParameter } from './encrypted-volume.ts';
 import { claimProtection } from './volume-names.ts';
 import {
   annotatedBytes,
@@ -156,6 +157,12 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
       ...fixedCauses(claim, old),
       ...autoGrowCauses(claim.metadata, 'metadata'),
     ],
+    warnings: ({ metadata, spec }) =>
+      metadata.annotations?.[encryptedAnnotation] !== undefined && !spec.volumeName
+        ? [
+            `metadata.annotations[${encryptedAnnotation}]: has no effect, because Gantry manages this annotation; to encrypt the volume, use a StorageClass with the parameter ${encryptedParameter}`,
+          ]
+        : [],
     applyStatusDefaults: ({ status }) => {
       roundUpToMilli(status.capacity);
       roundUpToMilli(status.allocatedResources);

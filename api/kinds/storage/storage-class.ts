@@ -133,7 +133,7 @@ export const storageClassKind = defineKind<StorageClass>({
       ]),
     ],
     warnings: (storageClass) => [
-      ...encryptionWarnings(storageClass),
+      ...parameterWarnings(storageClass),
       ...(['mountOptions', 'allowedTopologies'] as const).flatMap((field) =>
         storageClass.provisioner === localProvisioner && storageClass[field]?.length
           ? [`${field}: has no effect with provisioner ${localProvisioner}`]
@@ -176,13 +176,16 @@ function encryptionCauses({ provisioner, parameters = {} }: StorageClass): Cause
   return parameters[sizeLimitParameter] === 'soft' ? [{ field, message }] : [];
 }
 
-/** Warns of a parameter such as `encrypted`, which CSI drivers know and Gantry's own provisioners do not. */
-function encryptionWarnings({ provisioner, parameters = {} }: StorageClass): string[] {
-  if (!isBuiltInProvisioner(provisioner) || encryptsVolumes({ parameters })) return [];
-  return Object.keys(parameters)
-    .filter((name) => /encrypt/i.test(name) && name !== encryptedParameter)
-    .map(
-      (name) =>
-        `parameters[${name}]: has no effect, so the volumes are not encrypted; ${localProvisioner} has the parameter ${encryptedParameter}`,
-    );
+/** Warns of parameters such as `encrypted`, which CSI drivers know and Gantry's own provisioners do not. */
+function parameterWarnings({ provisioner, parameters = {} }: StorageClass): string[] {
+  if (!isBuiltInProvisioner(provisioner)) return [];
+  const isEncrypted = encryptsVolumes({ parameters });
+  return Object.keys(parameters).flatMap((name) => {
+    if (name === encryptedParameter || name === sizeLimitParameter) return [];
+    const ignored = `parameters[${name}]: has no effect`;
+    if (!isEncrypted && /encrypt/i.test(name))
+      return `${ignored}, so the volumes are not encrypted; ${localProvisioner} has the parameter ${encryptedParameter}`;
+    if (provisioner !== localProvisioner) return [];
+    return `${ignored} with provisioner ${localProvisioner}${isEncrypted ? ", which generates each volume's key" : ''}`;
+  });
 }

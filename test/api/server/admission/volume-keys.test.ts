@@ -1,6 +1,8 @@
 /** Who can create, read, change and delete the key of an encrypted volume, and which classes may ask for one. */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { volumeKeyName, volumeKeyType } from '../../../../api/kinds/storage/encrypted-volume.ts';
+import { describeClaim } from '../../../../cli/describe/claim.ts';
 import { encryptedClass } from '../../../kit/encrypted-class.ts';
 import { addNode, nodeUser, TestServer, tasks } from '../test-server.ts';
 
@@ -37,6 +39,25 @@ describe('a StorageClass', () => {
     const { status, headers } = await server.post(classes, ofDriver);
     expect([status, headers['warning']]).toEqual([201, undefined]);
   });
+
+  it('gets a warning for a parameter that names a key of the user', async () => {
+    const parameters = { ...on, 'csi.storage.k8s.io/node-stage-secret-name': 'mine' };
+    expect(`${(await server.post(classes, { ...encryptedClass, parameters })).headers['warning']}`).toContain(
+      "secret-name]: has no effect with provisioner gantry.dev/local, which generates each volume's key",
+    );
+  });
+});
+
+it('a claim that asks for encryption with an annotation gets a warning, and is not described as encrypted', async () => {
+  const claim = {
+    metadata: { name: 'data', annotations: encryptedClass.parameters },
+    spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+  };
+  const { headers, body } = await server.post('/api/v1/namespaces/default/persistentvolumeclaims', claim, {
+    headers: { 'user-agent': 'kubectl/v1.34.0' },
+  });
+  expect(`${headers['warning']}`).toContain('use a StorageClass with the parameter gantry.dev/encrypted');
+  expect(JSON.stringify(describeClaim(body, 0))).not.toContain('Encrypted');
 });
 
 describe('the key of a volume', () => {
