@@ -66,7 +66,7 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
       const isCollision =
         (generated && hasReason(error, 'AlreadyExists')) ||
         (isTakenClaim(error) && needsAllocation(call.served.kind, wanted));
-      if (!isCollision || attempt === maxAttempts) throw error;
+      if (!isCollision || attempt === maxAttempts) throw review ? review.explain(error) : error;
     }
   }
 }

@@ -16,7 +16,7 @@ import {
 } from '../../../kinds/admission/mutating-admission-policy.ts';
 import { CelBudget, chargeForValue } from '../../../kinds/custom/cel-budget.ts';
 import { names } from '../../../kinds/names.ts';
-import { type ApiError, maxCauses } from '../../../meta/api-error.ts';
+import { ApiError, hasReason, maxCauses } from '../../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../../meta/object-meta.ts';
 import { turnFor } from '../../access/request-turns.ts';
 import { invalidError } from '../../schema/field-errors.ts';
@@ -122,7 +122,7 @@ export class MutatingPolicies {
       if ((round > 0 && !this.reinvocation.isDue(key)) || this.#budgetOf(bound).isExceeded) continue;
       if (shown?.form !== form)
         shown = await ShownObject.of(this.#subject, form, {
-          object: (await shown?.result()) ?? object,
+          object: (await this.#resultOf(shown)) ?? object,
           old: this.#old,
         });
       if (!(await this.#matches(invocation, shown))) continue;
@@ -133,7 +133,16 @@ export class MutatingPolicies {
     if (this.#failures.length > 0) throw denial(this.#subject, this.#failures);
     // As in Kubernetes, any mutation that has run calls for a second round, even if it has changed nothing.
     if (hasMutated) this.reinvocation.noteChange();
-    return (await shown?.result()) ?? object;
+    return (await this.#resultOf(shown)) ?? object;
+  }
+
+  /** Converting a changed Pod back to a task already validates it. */
+  async #resultOf(shown: ShownObject | undefined): Promise<AnyObject | undefined> {
+    try {
+      return await shown?.result();
+    } catch (error) {
+      throw namingPolicies(error, this.changers);
+    }
   }
 
   /** Selectors see the object as it is before the round, while match conditions see the changes within it. */
@@ -269,4 +278,13 @@ function denial({ call, name }: Subject, failures: readonly Failure[]): ApiError
     details: { name, ...(group === '' ? {} : { group }), kind: plural, causes } as object,
     code: 403,
   });
+}
+
+/** Adds to a validation error which policies have changed the object, because the client cannot see that. */
+export function namingPolicies(error: unknown, changers: ReadonlySet<string>): unknown {
+  if (changers.size === 0 || !hasReason(error, 'Invalid')) return error;
+  const note = ` (the object was changed by the mutating admission policy ${[...changers].join(', ')})`;
+  // kubectl prints the causes instead of the message.
+  const causes = (error.details.causes ?? []).map((cause) => ({ ...cause, message: cause.message + note }));
+  return new ApiError('Invalid', error.message + note, { ...error.details, causes });
 }

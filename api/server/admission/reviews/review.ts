@@ -6,12 +6,16 @@ import type { Operation } from '../../../kinds/admission/request-rules.ts';
 import { names } from '../../../kinds/names.ts';
 import type { Task } from '../../../kinds/resources.ts';
 import { isDataTask } from '../../../kinds/storage/volume-names.ts';
-import { ApiError, hasReason } from '../../../meta/api-error.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import type { Call } from '../../call.ts';
 import { writeParameters } from '../../http/parameters.ts';
 import { componentNames, nodeNameOf } from '../../user.ts';
-import { type BoundMutatingPolicy, MutatingPolicies, mutatingPoliciesFor } from './mutating-policies.ts';
+import {
+  type BoundMutatingPolicy,
+  MutatingPolicies,
+  mutatingPoliciesFor,
+  namingPolicies,
+} from './mutating-policies.ts';
 import { Reinvocation } from './reinvocation.ts';
 import { matchesRequest } from './request-match.ts';
 import { formsOf, type GroupVersionKind, namespaceOf, type Objects, type Subject } from './subject.ts';
@@ -43,13 +47,9 @@ export class Review {
       : changed;
   }
 
-  /** Adds to a validation error which policies have changed the object, because the client cannot see that. */
+  /** Names the policies that have changed the object in a validation error. */
   explain(error: unknown): unknown {
-    if (this.#changers.size === 0 || !hasReason(error, 'Invalid')) return error;
-    const note = ` (the object was changed by the mutating admission policy ${[...this.#changers].join(', ')})`;
-    // kubectl prints the causes instead of the message.
-    const causes = (error.details.causes ?? []).map((cause) => ({ ...cause, message: cause.message + note }));
-    return new ApiError('Invalid', error.message + note, { ...error.details, causes });
+    return namingPolicies(error, this.#changers);
   }
 
   /** Runs the validating policies and webhooks. Throws an ApiError if any of them denies the request. */

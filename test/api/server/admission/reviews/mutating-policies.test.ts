@@ -194,6 +194,14 @@ describe('Pods and tasks', () => {
     expect((await created(path, taskDraft('other'), asController)).spec.containers).toHaveLength(2);
   });
 
+  it("a controller's new task that a policy makes invalid names the policy", async () => {
+    await install([inSpec('hostname: "No Name"')], { name: 'naming', resource: 'pods' });
+    expect((await server.post(tasks, taskDraft('t'), asController)).body).toMatchObject({
+      code: 422,
+      message: expect.stringContaining('changed by the mutating admission policy naming'),
+    });
+  });
+
   it('an update that a policy makes invalid names the policy', async () => {
     await created(pods, {
       metadata: { name: 'old' },
