@@ -66,7 +66,7 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
       const isCollision =
         (generated && hasReason(error, 'AlreadyExists')) ||
         (isTakenClaim(error) && needsAllocation(call.served.kind, wanted));
-      if (!isCollision || attempt === maxAttempts) throw review ? review.explain(error) : error;
+      if (!isCollision || attempt === maxAttempts) throw error;
     }
   }
 }
@@ -128,7 +128,11 @@ async function create(
   const object: AnyObject = { ...draft, metadata: { ...draft.metadata } };
   if (generated) object.metadata.name = generatedName(object.metadata.generateName ?? '', random);
   if (generated) call.audit.name = object.metadata.name;
-  keepingAdmitted(call, object, validateObject);
+  try {
+    keepingAdmitted(call, object, validateObject);
+  } catch (error) {
+    throw review ? review.explain(error) : error;
+  }
   const owners = followsKubernetes(call) ? track(call, object) : undefined;
   admit(call, object);
   const verifying = admitAt('verify', call, { object });

@@ -157,12 +157,17 @@ function withTokenLast(value: Json): Json {
   );
 }
 
+/** Only Gantry names the policies in a validation error. */
+const policyNote = / \(the object was changed by the mutating admission policy case-\d+\)$/;
+
 function expectSame([kubernetes, gantry]: Response[], hasOwnWords = false): void {
   expect(gantry!.status, `${gantry!.bytes}\nKubernetes: ${kubernetes!.bytes}`).toBe(kubernetes!.status);
   if (kubernetes!.status === 500) return;
   const startOf = (message: string): string | undefined => /^policy .*? denied request: /.exec(message)?.[0];
   const isExcused = ({ at, kubernetes, gantry }: Json): boolean =>
-    hasOwnWords && at.endsWith('message') && startOf(kubernetes) === startOf(gantry);
+    at.endsWith('message') &&
+    (gantry?.replace(policyNote, '') === kubernetes ||
+      (hasOwnWords && startOf(kubernetes) === startOf(gantry)));
   const mismatches = bodyMismatches(withTokenLast(kubernetes!.body), gantry!.body);
   expect(mismatches.filter((one) => !isUsual(one) && !isExcused(one))).toEqual([]);
 }

@@ -16,7 +16,7 @@ export interface MutationCase {
   /** The path of a mutating webhook with `reinvocationPolicy: IfNeeded`, and of one that follows it. */
   webhooks?: string[];
   shows: string;
-  /** Set if a message quotes a CEL or JSON library, or names the policy, so that only its start is the same. */
+  /** Set if a message quotes a CEL or JSON library, so that only its start is the same. */
   hasOwnWords?: true;
 }
 
@@ -187,7 +187,6 @@ const applyCases: MutationCase[] = [
     resource: 'pods',
     mutations: [inSpec('containers: [Object.spec.containers{image: "a"}]')],
     shows: 'spec.containers[1].name: Required value',
-    hasOwnWords: true,
   },
   {
     name: 'refuses a repeated key',

@@ -202,6 +202,25 @@ describe('Pods and tasks', () => {
     });
   });
 
+  it("a validating policy's denial does not name a mutating one", async () => {
+    await install([label]);
+    const metadata = { name: 'never' };
+    const { matchConstraints } = policyOf([]).spec;
+    const validations = [{ expression: 'false', message: 'refused' }];
+    await created(policies.replace('mutating', 'validating'), {
+      metadata,
+      spec: { matchConstraints, validations },
+    });
+    await created(bindings.replace('mutating', 'validating'), {
+      metadata,
+      spec: { policyName: 'never', validationActions: ['Deny'] },
+    });
+    expect((await createConfigMap()).body).toMatchObject({
+      reason: 'Invalid',
+      message: expect.stringMatching(/refused$/),
+    });
+  });
+
   it('an update that a policy makes invalid names the policy', async () => {
     await created(pods, {
       metadata: { name: 'old' },
