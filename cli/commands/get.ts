@@ -31,11 +31,8 @@ export const get: CommandFunction<GetOptions> = async (context, args, given) => 
   checkSelectors(targets, options);
   if (options.allClusters) {
     const { getAllClusters } = await import('../fleet/get-all-clusters.ts');
-    return getAllClusters(
-      context,
-      targets.flatMap((target) => queriesOf(target, session, options)),
-      options,
-    );
+    const queries = targets.flatMap((target) => queriesOf(target, session, options));
+    return getAllClusters(context, { queries, scope }, options);
   }
   if (options.watch || options.watchOnly) {
     if (options.at !== undefined) throw new UsageError('--at cannot be combined with -w');

@@ -12,7 +12,7 @@ import type { CommandContext } from '../command.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { headerCells, rowCells } from '../output/table-view.ts';
-import { membersIn, readMembers } from './read-members.ts';
+import { type MemberScope, membersIn, readMembers } from './read-members.ts';
 
 /**
  * Annotation on listed objects, set by `gantry get --all-clusters`. The object's cluster, in formats other than
@@ -22,18 +22,14 @@ const clusterAnnotation = 'gantry.dev/cluster';
 
 export async function getAllClusters(
   context: CommandContext,
-  queries: readonly Query[],
+  { queries, scope }: { queries: readonly Query[]; scope: MemberScope },
   options: GetOptions,
 ): Promise<number> {
   if (options.watch || options.watchOnly || options.sortBy || options.cluster)
     throw new UsageError('--all-clusters cannot be combined with --cluster, --sort-by or -w');
   const format = parseOutputFormat(options.output);
   const hub = await context.session();
-  const isNamespaced = queries.some(({ resource }) => resource.namespaced);
-  const { members } = await membersIn(
-    hub,
-    options.allNamespaces ? 'all' : isNamespaced ? 'namespace' : 'visible',
-  );
+  const { members } = await membersIn(hub, options.allNamespaces ? 'all' : scope);
   const fromAll = <T>(read: (access: { client: Client }, query: Query) => Promise<T>) =>
     readMembers(members, context.io, async (member) => {
       const results: T[] = [];

@@ -32,8 +32,7 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { workloadClient } from '../../operations/fleet/member-client.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import type { MemberScope } from '../fleet/read-members.ts';
-import { readMembers, selectMembers, selectsMembers } from '../fleet/read-members.ts';
+import { type MemberScope, readMembers, selectMembers, selectsMembers } from '../fleet/read-members.ts';
 import { exitCodes } from '../output/failure.ts';
 import { type TopOptions, topPast } from './top-history.ts';
 
