@@ -1,5 +1,5 @@
 /** Builds QEMU's command line. */
-import { cpus as nodeCpus } from 'node:os';
+import { availableParallelism } from 'node:os';
 import type { MachineSize } from '../../../../../api/kinds/tasks/virtual-machine.ts';
 import { readIfExists } from '../../../../cgroup/cgroup-files.ts';
 import { sharedMemoryBytes as defaultSharedBytes } from '../../../runtime.ts';
@@ -20,7 +20,7 @@ export function machineFlags(
 ): string[] {
   const memory = `${Math.ceil((memoryBytes * guestShare) / 2 ** 20) + guestOverheadMiB}M`;
   // A limit may exceed the node's CPUs, but further processors would only take turns on the same cores.
-  const processors = Math.min(cpus, nodeCpus().length, maxCpus);
+  const processors = Math.min(cpus, availableParallelism(), maxCpus);
   const kernelFlags = [
     'console=ttyS0 quiet panic=-1 reboot=t cryptomgr.notests no_timer_check',
     // The kernel passes a setting that it does not know to process 1, as a variable.
