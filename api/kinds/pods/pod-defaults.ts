@@ -3,7 +3,6 @@
  * the same in both. Pods and pod templates have Kubernetes' defaults, and get those of tasks when they are
  * converted. The functions mutate their argument, and load no schema.
  */
-
 import { sameJson } from '../../../lib/json.ts';
 import type { LabelSelector } from '../../meta/label-selector.ts';
 import type { ResourceList } from '../../meta/quantity.ts';

@@ -3,7 +3,6 @@
  * queue can admit. The author may be unable to list nodes, and would otherwise learn this only by waiting. Nodes and
  * limits can change, so nothing is rejected.
  */
-
 import { templateResources } from '../../kinds/autoscaling/pool-template.ts';
 import { gangOf } from '../../kinds/jobs/job-state.ts';
 import { names } from '../../kinds/names.ts';

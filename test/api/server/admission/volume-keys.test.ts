@@ -1,5 +1,4 @@
 /** Who can create, read, change and delete the key of an encrypted volume, and which classes may ask for one. */
-
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { volumeKeyName, volumeKeyType } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { describeClaim } from '../../../../cli/describe/claim.ts';
