@@ -24,7 +24,13 @@ export type WorkerRequest =
   | [operation: 'readFifo', path: string]
   | [operation: 'removeEmpty' | 'unmountAndRemove', ...paths: string[]]
   | [operation: 'run', input: string, variableCount: number, ...variablesAndCommand: string[]]
-  | [operation: 'startDaemon', cwd: string, variableCount: number, ...variablesAndCommand: string[]]
+  | [
+      operation: 'startDaemon',
+      timeoutSeconds: number,
+      cwd: string,
+      variableCount: number,
+      ...variablesAndCommand: string[],
+    ]
   | [
       operation: 'startPause',
       cgroupDirectory: string,
@@ -247,7 +253,8 @@ my %operations = (
   },
   # Runs a program that detaches itself. Returns its exit code, and the first line that it writes to descriptor 3.
   startDaemon => sub {
-    my ($cwd, @command) = @_;
+    my ($timeout_seconds, $cwd, @command) = @_;
+    alarm $timeout_seconds;
     pipe(my $report, my $tell) or die "pipe: $!\n";
     my $pid = fork // die "fork: $!\n";
     if (!$pid) {

@@ -58,7 +58,7 @@ export async function createUnderConmon(
     killConmon(options);
   });
   const start = hasWorkers()
-    ? startByWorker(command, options.bundle)
+    ? startByWorker(command, options.bundle, timeoutMs)
     : startAsChild(command, options.bundle, timeout.signal);
   const { line, exitCode } = await start.finally(() => {
     limit.cancel();
@@ -80,9 +80,13 @@ interface Report {
 
 const environment = (): NodeJS.ProcessEnv => ({ ...toolEnvironment, _OCI_SYNCPIPE: '3' });
 
-async function startByWorker(command: readonly string[], cwd: string): Promise<Report> {
+/** A worker gives up this much later than its caller, whose error says more. */
+const workerGraceSeconds = 5;
+
+async function startByWorker(command: readonly string[], cwd: string, timeoutMs: number): Promise<Report> {
   const [exitCode = '', line = ''] = await callWorker(
     'startDaemon',
+    Math.ceil(timeoutMs / 1000) + workerGraceSeconds,
     resolve(cwd),
     ...variablesOf(environment()),
     ...command,

@@ -113,11 +113,17 @@ describe('a system call worker', needs(root, program('perl')), () => {
   });
 
   it('returns the first line that a daemon reports, and why a program cannot be executed', async () => {
-    const start = (...command: string[]) => callWorker('startDaemon', directory, 1, 'A=b', ...command);
+    const start = (...command: string[]) => callWorker('startDaemon', 60, directory, 1, 'A=b', ...command);
     const daemon = '(echo "$A $(pwd -P)" >&3; echo more >&3) & exit 4';
     expect(await start('/bin/sh', '-c', daemon)).toEqual(['4', `b ${realpathSync(directory)}\n`]);
     expect(await start('/bin/sh', '-c', 'exit 0')).toEqual(['0', '']);
     expect(await start(at('missing'))).toEqual(['127', expect.stringContaining('No such file')]);
+  });
+
+  it('waits for a daemon as long as the request says', async () => {
+    await expect(callWorker('startDaemon', 1, directory, 0, '/bin/sleep', '600')).rejects.toThrow(
+      'timed out',
+    );
   });
 
   it('deletes both ends of a veth pair, and accepts that it is gone', needs(ownNetwork), async () => {
