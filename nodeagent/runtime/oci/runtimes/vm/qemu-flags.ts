@@ -20,7 +20,8 @@ export function machineFlags(
 ): string[] {
   const memory = `${Math.ceil((memoryBytes * guestShare) / 2 ** 20) + guestOverheadMiB}M`;
   // A limit may exceed the node's CPUs, but further processors would only take turns on the same cores.
-  const processors = Math.min(cpus, availableParallelism(), maxCpus);
+  // An emulated guest with several can hang when its kernel patches its own code, as it does for a first CPU limit.
+  const processors = hasKvm ? Math.min(cpus, availableParallelism(), maxCpus) : 1;
   const kernelFlags = [
     'console=ttyS0 quiet panic=-1 reboot=t cryptomgr.notests no_timer_check',
     // The kernel passes a setting that it does not know to process 1, as a variable.

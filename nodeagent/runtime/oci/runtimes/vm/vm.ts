@@ -58,7 +58,7 @@ export const virtualMachine: RuntimeType = {
   },
   async nodeWarning(handler) {
     if (handler.name !== vmHandler || (await usesKvm(handler))) return undefined;
-    return 'the node has no usable /dev/kvm, so QEMU emulates the processor, which is about ten times slower';
+    return 'the node has no usable /dev/kvm, so QEMU emulates the processor, which is about ten times slower and has one core';
   },
   containerProblem(task, container, { deviceEdits }) {
     if (deviceEdits?.length) return 'devices such as GPUs are not supported in a virtual machine';
