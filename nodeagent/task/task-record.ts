@@ -39,7 +39,7 @@ export interface Termination {
   failedProbe?: FatalProbe;
   /** Set if that probe timed out while the container waited for CPU. */
   isStarved?: true;
-  /** The highest memory usage of a container that was OOMKilled, if the kernel reports it. */
+  /** The highest memory usage, if the kernel killed a process for lack of memory and reports that usage. */
   peakMemoryBytes?: number | undefined;
 }
 

@@ -285,8 +285,10 @@ export class TaskRunner {
     } else if (state.status === 'exited') {
       const { node } = this.#context;
       const exit = { ...state, ...this.#ownOomKill(cid, state.exitCode) };
-      const termination = this.#withOomKills(container, exited(cid, exit), exit.sawOomKill);
-      if (termination.reason === 'OOMKilled')
+      const end = exited(cid, exit);
+      const hasLostProcess = this.#hasLostProcess(end, exit.sawOomKill);
+      const termination = hasLostProcess ? this.#reportLostProcess(container, end) : end;
+      if (hasLostProcess || end.reason === 'OOMKilled')
         termination.peakMemoryBytes = node.cgroups?.details(
           containerCgroup(node, this.record, cid),
         ).peakBytes;
@@ -341,15 +343,18 @@ export class TaskRunner {
     this.#event('Warning', 'ProcessOOMKilled', message);
   }
 
+  /** Returns whether the kernel killed a process of an ended container, other than its main one, for lack of memory. */
+  #hasLostProcess({ cid, reason }: Termination, sawOomKill = false): boolean {
+    if (reason === 'OOMKilled' || !(sawOomKill || isScript(this.record.task))) return false;
+    return this.#hasCountedOomKill(cid) ?? sawOomKill;
+  }
+
   /**
-   * Reports the out-of-memory kill of a process other than the main one. A script has then failed, although its shell
-   * may have gone on. Other containers get only an event, because a server may have replaced the process.
+   * A script that has lost a process to an out-of-memory kill has failed, although its shell may have gone on. Other
+   * containers get only an event, because a server may have replaced the process.
    */
-  #withOomKills(container: ContainerRecord, end: Termination, sawOomKill = false): Termination {
-    const isOfScript = isScript(this.record.task);
-    if (end.reason === 'OOMKilled' || !(sawOomKill || isOfScript)) return end;
-    if (!(this.#hasCountedOomKill(end.cid) ?? sawOomKill)) return end;
-    if (isOfScript) return withOomKilledProcess(end);
+  #reportLostProcess(container: ContainerRecord, end: Termination): Termination {
+    if (isScript(this.record.task)) return withOomKilledProcess(end);
     this.#oomKillEvent(container);
     return end;
   }

@@ -257,7 +257,7 @@ const containerStatusShape = describedObject('The status of one container.', {
   unavailableVolume: optional(text('A volume of the running container that does not work.')),
   peakMemory: optional(
     text(
-      "The container's highest memory usage before its last termination, such as 64Mi. Set only if it was OOMKilled.",
+      "The container's highest memory usage before its last termination, such as 64Mi. Set only if the kernel killed one of its processes for lack of memory.",
     ),
   ),
   resources: optional(resourcesShape),

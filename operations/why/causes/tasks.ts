@@ -17,6 +17,7 @@ import { isProblem } from '../../../api/meta/health.ts';
 import { formatRoundedBytes, milliCpu, wholeUnits } from '../../../api/meta/quantity.ts';
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import type { Remedy } from '../diagnosis.ts';
+import { recentKillMs } from '../limits/memory.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import type { Cause, Finding } from './finding.ts';
 import { listImages, pullRemedies } from './pulls.ts';
@@ -176,6 +177,7 @@ function adviceFor(container: FailingContainer, reason: string, graph: ObjectGra
         : {};
     case 'Error':
     case 'CrashLoopBackOff':
+      if (status.peakMemory && exitCode !== 0) return lostProcessAdvice(container, graph);
       return {
         message: exitCodeHints[exitCode],
         isSymptom: ![126, 127].includes(exitCode),
@@ -183,6 +185,19 @@ function adviceFor(container: FailingContainer, reason: string, graph: ObjectGra
     default:
       return {};
   }
+}
+
+/**
+ * Advises on a container that failed after the kernel had killed another process than its main one for lack of memory.
+ * The status does not say when, so in a long run the program may have recovered, and failed for another reason.
+ */
+function lostProcessAdvice(container: FailingContainer, graph: ObjectGraph): Partial<Cause> {
+  const { state, lastState } = container.status;
+  const { startedAt = '', finishedAt = '' } = state.terminated ?? lastState?.terminated ?? {};
+  const fact = 'during that run, the kernel killed one of its processes for lack of memory';
+  if (!(Date.parse(finishedAt) - Date.parse(startedAt) <= recentKillMs)) return { message: fact };
+  const { message, fix } = memoryAdvice(container, graph);
+  return { message: `${fact}; ${message}`, fix, isSymptom: false };
 }
 
 function memoryAdvice({ task, spec, status }: FailingContainer, graph: ObjectGraph): Partial<Cause> {

@@ -17,7 +17,8 @@ import { isFailing } from './symptoms.ts';
 import { mainUser } from './users.ts';
 
 export const memoryError = /ENOMEM|cannot allocate memory|out of memory|bad_alloc|MemoryError/i;
-const recentKillMs = 300_000;
+/** For this long after an out-of-memory kill, a failure of the container is attributed to it. */
+export const recentKillMs = 300_000;
 /** About 2 MiB a second. */
 const thrashingPages = 500;
 

@@ -66,6 +66,8 @@ describe('a task in a virtual machine', machinePrerequisites, () => {
         'a process of container parent was killed for lack of memory',
       ),
     );
+    const { status }: Task = JSON.parse(await output('get', 'task', 'shared', '-o', 'json'));
+    expect(status.containerStatuses?.[1]?.peakMemory).toMatch(/^\d+Mi$/);
   });
 
   it('has init containers, a shared PID namespace, sysctls, an encrypted claim, an fsGroup and the time of its node', async () => {

@@ -110,6 +110,18 @@ export const mistakes: Mistake[] = [
     fix: /--limits memory=64Mi/,
   },
   {
+    mistake: 'a memory limit that is too low for a child process',
+    objects: [
+      job('parent', {
+        ...shell('dd if=/dev/zero of=/dev/null bs=40M count=1 || exit 1; exec sleep 3600'),
+        resources: { limits: { memory: '32Mi' } },
+      }),
+    ],
+    ask: 'job/parent',
+    cause: /exited with code 1.*killed one of its processes for lack of memory; its peak usage was 3\dMi/,
+    fix: /--limits memory=64Mi/,
+  },
+  {
     mistake: 'memory: 128m',
     objects: [job('milli', { resources: { limits: { memory: '128m' } } })],
     ask: 'job/milli',

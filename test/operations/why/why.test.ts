@@ -55,6 +55,31 @@ test("for a task, why shows the scheduler's pending message", async () => {
   );
 });
 
+test.each([
+  ['short', '2030-01-01T00:01:00Z', /lack of memory; its peak usage was 32Mi/, 'Known'],
+  ['long', '2030-01-01T09:00:00Z', /killed one of its processes for lack of memory$/, 'Unknown'],
+])(
+  'why blames the out-of-memory kill of a child process only in a short run: a %s one',
+  async (name, finishedAt, cause, certainty) => {
+    const task = await cluster.client.create(Task, { metadata: { namespace, name }, spec });
+    const terminated = { exitCode: 1, reason: 'Error', startedAt: lastTransitionTime, finishedAt };
+    const container = {
+      name: 'main',
+      ready: false,
+      restartCount: 0,
+      state: { terminated },
+      peakMemory: '32Mi',
+    };
+    await cluster.client.updateStatus(Task, {
+      ...task,
+      status: { ...task.status, phase: 'Failed', containerStatuses: [container] },
+    });
+    const scope = { client, clock: cluster.clock, namespace };
+    const { diagnosis } = await diagnoseInDetail({ kind: Task.kind, name, text: name }, scope);
+    expect(diagnosis).toMatchObject({ cause: expect.stringMatching(cause), certainty });
+  },
+);
+
 test("for a queued job, why shows the queue's admission message", async () => {
   const job = await cluster.client.create(Job, {
     metadata: { namespace, name: 'training' },
