@@ -241,12 +241,13 @@ function digestOfSources() {
 }
 
 /**
- * Builds only if the sources have changed, so an up-to-date dist/ is left untouched. Run `rm -r dist` to
- * force a rebuild.
+ * Builds only if the sources have changed, so an up-to-date dist/ is left untouched. `--force` builds in any
+ * case, and other processes can use dist/ meanwhile.
  */
 async function buildWhatChanged() {
   const digest = digestOfSources();
-  if (existsSync('dist/.built') && readFileSync('dist/.built', 'utf8') === digest)
+  const isCurrent = existsSync('dist/.built') && readFileSync('dist/.built', 'utf8') === digest;
+  if (isCurrent && !process.argv.includes('--force'))
     // Refresh the timestamp, so that the `gantry` script does not start another build for files that were
     // touched but not changed.
     writeFileSync('dist/.built', digest);

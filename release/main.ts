@@ -33,7 +33,7 @@ async function buildRelease(selected: readonly Platform[]): Promise<void> {
   await mkdir(output, { recursive: true });
   say('building Gantry and the npm package');
   // An earlier build of the same sources can name another commit.
-  await rm(join(root, 'dist/.built'), { force: true });
+  await execa(process.execPath, ['build.mjs', '--force'], { cwd: root, stderr: 'inherit' });
   await execa('npm', ['pack', '--silent', '--pack-destination', output], { cwd: root, stderr: 'inherit' });
   await writeProgramTree(root, join(scratch, 'program'));
   for (const platform of selected) await buildPlatform(platform, time);
