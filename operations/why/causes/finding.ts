@@ -6,6 +6,9 @@ import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { ObjectId, Remedy } from '../diagnosis.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 
+/** For this long after an out-of-memory kill, a failure of the container is attributed to it. */
+export const recentKillMs = 300_000;
+
 export interface Cause {
   reason: string;
   /** A complete sentence that makes sense whichever object the user asked about. */

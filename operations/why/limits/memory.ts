@@ -1,6 +1,7 @@
 /** Reads whether a running container lacks memory. One that was killed for it says so in its status. Pure functions. */
 import type { ContainerUse, MemoryUse } from '../../../api/kinds/tasks/limit-report.ts';
 import { sumBy } from '../../../lib/sum.ts';
+import { recentKillMs } from '../causes/finding.ts';
 import type { Remedy } from '../diagnosis.ts';
 import { isShared, raised } from './raise.ts';
 import {
@@ -17,8 +18,6 @@ import { isFailing } from './symptoms.ts';
 import { mainUser } from './users.ts';
 
 export const memoryError = /ENOMEM|cannot allocate memory|out of memory|bad_alloc|MemoryError/i;
-/** For this long after an out-of-memory kill, a failure of the container is attributed to it. */
-export const recentKillMs = 300_000;
 /** About 2 MiB a second. */
 const thrashingPages = 500;
 
