@@ -102,7 +102,8 @@ function serviceProblem(observed: Observed): { cause?: Explanation | undefined; 
 }
 
 /** Returns the stored problem, which lasts until the tasks are ready, or until placement for a scheduling problem. */
-function lastingCause({ job, facts }: Observed, ready: number): Explanation | undefined {
+function lastingCause(observed: Observed, ready: number): Explanation | undefined {
+  const { job, facts } = observed;
   const { problem, outages } = job.status;
   if (problem?.reason === notQueuedReason) return undefined;
   // Report no problem if the missing tasks are only waiting in their queue. The tasks of a job that is older than
@@ -117,8 +118,12 @@ function lastingCause({ job, facts }: Observed, ready: number): Explanation | un
       reason: 'SchedulingGated',
       message: 'waits for its queue or another scheduling gate',
     });
-  if (!unschedulableReasons.includes(problem?.reason ?? '')) return problem;
-  return outages?.endTime === undefined ? outages : undefined;
+  if (unschedulableReasons.includes(problem?.reason ?? ''))
+    return outages?.endTime === undefined ? outages : undefined;
+  if (!problem || problem.reason === 'Preempted' || missing.length > 0 || admittedTasks(job) > 0)
+    return problem;
+  const message = `the job went down, and its new tasks wait for queue ${job.spec.queue}`;
+  return queueProblem(observed) ?? { reason: 'WaitingInQueue', message };
 }
 
 /** A Deployment with the Recreate strategy scales its ReplicaSets to zero without changing the job's size. */

@@ -106,3 +106,22 @@ test.each(['Service', 'Batch'] as const)('a %s job has a problem until its queue
   world.admit(0);
   expect(settle(world)).toEqual([]);
 });
+
+test('a service that went down names the queue that holds back its new task', () => {
+  const world = new World(newJob({ type: 'Service' }));
+  settle(world);
+  world.vanish('web-0-0');
+  world.apply((spec) => ({ ...spec, queue: 'team' }));
+  const problem = {
+    state: 'Unavailable',
+    reason: 'NodeLost',
+    message: '',
+    since: timestamp(world.nowMs),
+  } as const;
+  world.job = { ...world.job, status: { ...world.job.status, readyReplicas: 0, problem } };
+  world.admit(0);
+  expect(settle(world)).toEqual(['Unavailable WaitingInQueue']);
+  world.admit(1);
+  settle(world);
+  expect(world.job.status.problem).toBeUndefined();
+});
