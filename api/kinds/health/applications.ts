@@ -181,6 +181,8 @@ export function applicationHealth(application: Application, related: Related, he
   if (own) return isProblem(own) && !current ? { ...own, state: 'Unavailable' } : own;
   if (isProblem(worst) || worst.state === 'Progressing' || worst.state === 'Unknown') return worst;
   const last = status.releases?.at(-1);
+  if (!spec.source && !last && !status.objects?.length)
+    return health('Unknown', 'NotReleased', 'the application has no release; apply its files');
   if (!current && last?.phase === 'Failed')
     return health('Degraded', 'Failed', `${releaseName(last)} failed, and none has succeeded`);
   if (worst.state === 'Suspended' && !members.some(({ state }) => state === 'Healthy')) return worst;

@@ -46,7 +46,7 @@ export const samples: Record<BuiltinNames['traits']['health'], Sample | 'finite'
   batchCronJob: {},
   workflow: { status: { phase: 'Running' } },
   backfill: {},
-  application: {},
+  application: { status: { release: 1, releases: [{ number: 1, phase: 'Succeeded' }] } },
   node: { status: having('Ready') },
   nodePool: { status: having('Provisioned') },
   nodeCheck: { status: having('Healthy') },
