@@ -23,6 +23,7 @@ import { ApiError } from '../../meta/api-error.ts';
 import { didYouMean, suggestionText } from '../../meta/field-path.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import { reassignAddresses, settingsWarnings } from './cluster-settings.ts';
+import { dropEndedContents } from './ended-contents.ts';
 import { addProtections, applyRefusals } from './guarded-restore.ts';
 import { KeptObjects } from './kept-objects.ts';
 import { isMachineRecord } from './machine-records.ts';
@@ -65,6 +66,7 @@ export function decideRestore(
   if (namespace !== undefined) requireNamespace(saved, namespace);
   for (const item of [...saved.objects.values()].filter(isOutOfScope)) saved.delete(item);
   const formerUids = keepNamespaceUids(saved, now, { kept, isNewCluster });
+  if (!isNewCluster) dropEndedContents(saved, plan);
   dropUnrestorable(saved, plan, { ...options, isNewCluster, formerUids });
   const facts = { saved, kept, end, isOutOfScope };
   const amendments = applyRefusals(plan, facts);

@@ -279,3 +279,17 @@ it('a namespace that was terminating in the backup cannot be restored alone', ()
   const saved = [object(names.Namespace, 'shop', { metadata: { deletionTimestamp } })];
   expect(() => restore({ saved, namespace: 'shop' })).toThrow('was already being deleted');
 });
+
+it.each([
+  [names.Namespace, 'shop', object(names.RoleBinding, 'team', { metadata: { namespace: 'shop' } })],
+  [names.CustomResourceDefinition, 'databases.example.com', object(Database, 'orders')],
+])('the contents of a terminating $kind return only if that exists afterwards', (kind, name, content) => {
+  const ending = object(kind, name, { metadata: { deletionTimestamp } });
+  const saved = [ending, content];
+  expect(restore({ saved })(content)).toBeUndefined();
+  expect(
+    restore({ saved, now: [object(kind, name, { metadata: { uid: 'later' } })] })(content),
+  ).toBeUndefined();
+  expect(restore({ saved, now: [object(kind, name)] })(content)).toEqual(content);
+  expect(restore({ saved, isNewCluster: true })(content)).toEqual(content);
+});
