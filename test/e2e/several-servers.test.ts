@@ -118,6 +118,8 @@ it('a write through one server is readable through the others, even while one is
 describe('after a loss or a change', { tags: ['release'] }, () => {
   it('a lost server can be replaced under the same name', async () => {
     await third.lose();
+    // Creating a join token is a write, which fails while the others elect a new leader of etcd.
+    await eventuallyPasses(() => write(second, 'elected'));
     await join(third, second);
     expect(await read(third, 'two')).toBe('configmap/two');
   });
