@@ -1,6 +1,6 @@
 /**
  * A backup can catch a namespace or a CustomResourceDefinition while its contents are being deleted. A restore into the
- * same cluster does not put back a terminating object, so it must not put back those contents either. Nothing would
+ * same cluster does not recreate a terminating object, so it must not recreate those contents either. Nothing would
  * delete them, and a later namespace of that name would inherit them, including its RoleBindings.
  */
 import { names } from '../../kinds/names.ts';
