@@ -39,18 +39,25 @@ if [ -f secret/ca.crt ]; then options="--cacert secret/ca.crt"; fi
 refused='access denied|access key|signature we|token (included|has expired)|x509'
 
 run() { restic $options "$@" >scratch/output 2>scratch/errors; }
-# Recent versions of restic retry for 15 minutes if the target does not respond, and even if it refuses them.
-try() {
+# Runs the command that follows $1, and ends it once the function $1 succeeds. That function gets the elapsed seconds.
+watched() {
+  must_end=$1
+  shift
   : >scratch/errors
-  timeout 120 restic $options "$@" >scratch/output 2>scratch/errors &
+  "$@" >scratch/output 2>scratch/errors &
   command=$!
   # timeout does not pass on a signal that arrives just as it starts restic, so the first look comes after a pause.
-  (seconds=0; until sleep 1; seconds=$((seconds + 1)); is_hopeless $seconds; do :; done; kill $command) >/dev/null 2>&1 &
+  (seconds=0; until sleep 1; seconds=$((seconds + 1)); $must_end $seconds; do :; done; kill $command) >/dev/null 2>&1 &
   watcher=$!
-  wait $command && status=0 || status=$?
+  wait $command 2>>scratch/errors && status=0 || status=$?
   kill $watcher 2>/dev/null || true
   return $status
 }
+# Runs a restic command that stores data. restic 0.18 can wait forever after one of its last uploads has failed.
+upload() { watched upload_failed restic $options "$@"; }
+upload_failed() { said '^Save.<data/[0-9a-f]+>. failed: '; }
+# Recent versions of restic retry for 15 minutes if the target does not respond, and even if it refuses them.
+try() { watched is_hopeless timeout 120 restic $options "$@"; }
 # A target that accepts no connections gets 30 seconds to return.
 is_hopeless() {
   said "retrying.*($refused|bucket does not exist)" || { [ "$1" -ge 30 ] && said 'retrying.*(dial tcp|proxyconnect)'; }
@@ -61,7 +68,7 @@ said() { grep -qiE "$1" scratch/errors; }
 is_missing() { said 'config: no such file|key does not exist|bucket does not exist|repository does not exist'; }
 # Recent versions of restic give the cause of a failure only when they retry, and end with "context canceled".
 details() {
-  grep -vE '^(\\s|$|github\\.com/|main\\.|runtime\\.|golang\\.org/)' scratch/errors >scratch/lines || true
+  grep -vE '^(\\s|$|github\\.com/|main\\.|runtime\\.|golang\\.org/)|signal terminated received' scratch/errors >scratch/lines || true
   { grep 'returned error, retrying' scratch/lines | grep -v 'context canceled' | tail -n 1 | sed 's/.*, retrying after [^ ]* //'
     grep -v 'returned error, retrying' scratch/lines | tail -n 3; } | cut -c 1-300 | tr '\\n' ' '
 }
@@ -149,7 +156,7 @@ bytes=$(du -s -B 1 $holes volume 2>/dev/null | cut -f 1)
 find volume -type l -printf '%p//%l\\0' 2>/dev/null | LC_ALL=C.UTF-8 grep -zavx '.*' >${rawLinks} || true
 links=""
 if [ -s ${rawLinks} ]; then links=${rawLinks}; fi
-run backup --json --quiet --host gantry --tag "$TAGS,$DESCRIPTION_TAG,${tagPrefixes.bytes}\${bytes:=0}" volume $links ||
+upload backup --json --quiet --host gantry --tag "$TAGS,$DESCRIPTION_TAG,${tagPrefixes.bytes}\${bytes:=0}" volume $links ||
   abandon BackupFailed "the volume cannot be backed up"
 summary=$(grep '"message_type":"summary"' scratch/output)
 run check --quiet --read-data-subset "$VERIFY_PERCENT%" || abandon VerificationFailed "the backup cannot be verified"
@@ -217,7 +224,7 @@ open_repository || exit 0
 run snapshots --json $(printf -- '--tag %s ' $TAGS) || fail DeletionFailed "the snapshots cannot be listed"
 ids=$(grep -oE '"id":"[0-9a-f]{64}"' scratch/output | cut -d '"' -f 4)
 [ -z "$ids" ] || run forget $ids || fail DeletionFailed "the snapshots cannot be deleted"
-run prune || fail DeletionFailed "unused data cannot be deleted"
+upload prune || fail DeletionFailed "unused data cannot be deleted"
 printf '{"repositoryBytes":%s}' "$(repository_bytes)" >/dev/termination-log
 `;
 
