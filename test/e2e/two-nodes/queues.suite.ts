@@ -17,6 +17,8 @@ export function queuesSuite(cluster: LocalCluster, name: string): void {
   const tasksOf = (jobName: string) => namespace.list<Task>('tasks', '-l', `gantry.dev/job=${jobName}`);
   const countOf = async (jobName: string, phase: string) =>
     (await tasksOf(jobName)).filter(({ status }) => status.phase === phase).length;
+  const admitted = async (jobName: string) =>
+    (await tasksOf(jobName)).filter(({ status }) => status.phase !== 'Succeeded').length;
 
   beforeAll(async () => {
     await namespace.apply(
@@ -77,24 +79,26 @@ export function queuesSuite(cluster: LocalCluster, name: string): void {
     await namespace.apply(job('first', 'sleep 1', { completions: 300 }));
     await eventually('the first array', async () => (await countOf('first', 'Succeeded')) > 0);
     await namespace.apply(job('second', 'sleep 1', { completions: 300, queue: 'heavy' }));
-    const admitted = async (jobName: string) =>
-      (await tasksOf(jobName)).filter(({ status }) => status.phase !== 'Succeeded').length;
     await eventually(
       'three slots',
       async () => (await admitted('second')) === 3 && (await admitted('first')) === 1,
     );
   });
 
-  it('the two arrays complete work in the ratio of their weights', { tags: ['release'] }, async () => {
+  // The test counts slots and not completions, because three tasks that start together take longer than one.
+  it('the two arrays hold slots in the ratio of their weights', { tags: ['release'] }, async () => {
     const completed = async () => {
       const jobs = await Promise.all(['first', 'second'].map((one) => namespace.get<Job>(`job/${one}`)));
-      return jobs.map(({ status }) => status.succeeded ?? 0) as [number, number];
+      return jobs.reduce((sum, { status }) => sum + (status.succeeded ?? 0), 0);
     };
-    const [light, heavy] = await completed();
-    const after = await eventually('160 more tasks', async () => {
-      const counts = await completed();
-      return counts[0] + counts[1] >= light + heavy + 160 ? counts : undefined;
+    const before = await completed();
+    let [light, heavy] = [0, 0];
+    await eventually('160 more tasks', async () => {
+      const [first, second] = await Promise.all([admitted('first'), admitted('second')]);
+      // A slot is empty for a moment between two tasks. Such a sample would only add noise.
+      if (first + second === 4) [light, heavy] = [light + first, heavy + second];
+      return (await completed()) >= before + 160;
     });
-    expect(Math.abs((after[1] - heavy) / (after[0] - light) / 3 - 1)).toBeLessThanOrEqual(0.1);
+    expect(Math.abs(heavy / light / 3 - 1)).toBeLessThanOrEqual(0.1);
   });
 }
