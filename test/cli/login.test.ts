@@ -151,7 +151,8 @@ it("login --device accepts Google's verification_url, and its status 428 while t
   onTestFinished(() => provider.imitateGoogle(false));
   const ran = await gantry(['login', '--device'], (address, text) => {
     const [, code] = /code (\S+)/.exec(text) ?? [];
-    if (code) setTimeout(() => void logInAs('ben', { address, code, ca: provider.ca }), 1500);
+    if (code)
+      void provider.nextPendingAnswer().then(() => logInAs('ben', { address, code, ca: provider.ca }));
   });
   expect(ran).toMatchObject({ code: 0 });
 });

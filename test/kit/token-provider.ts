@@ -24,6 +24,8 @@ export interface TokenProvider {
   unanswered(): number;
   /** Sets whether the device flow deviates from RFC 8628 as Google's does. */
   imitateGoogle(isImitating: boolean): void;
+  /** Resolves when the provider, imitating Google, next answers a client that its device login is pending. */
+  nextPendingAnswer(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -62,6 +64,7 @@ export async function startTokenProvider({
   let answer: RequestListener = () => {};
   let isHanging = false;
   let isGoogle = false;
+  let onPendingAnswer = (): void => {};
   let asked = 0;
   let unanswered = 0;
   const server = createServer({ cert: serving.certPem, key: serving.keyPem }, (request, response) => {
@@ -108,7 +111,9 @@ export async function startTokenProvider({
     if (!isGoogle) return;
     const { verification_uri, verification_uri_complete: _complete, ...rest } = context.body ?? {};
     if (verification_uri) context.body = { ...rest, verification_url: verification_uri, interval: 1 };
-    if (rest['error'] === 'authorization_pending') context.status = 428;
+    if (rest['error'] !== 'authorization_pending') return;
+    context.status = 428;
+    onPendingAnswer();
   });
   answer = provider.callback();
   return {
@@ -130,6 +135,10 @@ export async function startTokenProvider({
     imitateGoogle: (isImitating) => {
       isGoogle = isImitating;
     },
+    nextPendingAnswer: () =>
+      new Promise((resolve) => {
+        onPendingAnswer = resolve;
+      }),
     stop: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
