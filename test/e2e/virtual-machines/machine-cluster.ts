@@ -1,8 +1,8 @@
-/** A local cluster whose namespace `default` requires virtual machines. The tests emulate the processor, even with KVM. */
+/** A local cluster whose namespace `default` requires virtual machines. Its class emulates the processor, even with KVM. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
-import { emulatedVmHandler } from '../../../api/kinds/tasks/virtual-machine.ts';
+import { emulatedVmHandler, vmHandler } from '../../../api/kinds/tasks/virtual-machine.ts';
 import { eventuallyPasses } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { LocalCluster } from '../local-cluster.ts';
@@ -15,7 +15,7 @@ export function machineCluster(name: string) {
   const cluster = new LocalCluster(name);
   const steps = sandboxSteps(cluster);
   beforeAll(async () => {
-    await cluster.up('--nodes', '1', '--agent-flag', `runtime-handlers=${emulatedVmHandler}`);
+    await cluster.up('--nodes', '1', '--agent-flag', `runtime-handlers=${emulatedVmHandler},${vmHandler}`);
     await steps.apply('RuntimeClass', 'vm', { handler: emulatedVmHandler }, 'node.k8s.io/v1');
     await cluster.succeed('label', 'namespace', 'default', 'gantry.dev/runtime-class=vm');
   });

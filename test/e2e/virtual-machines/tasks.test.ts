@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
+import { vmHandler } from '../../../api/kinds/tasks/virtual-machine.ts';
 import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { builtCommand } from '../built-command.ts';
 import { nodeTraces } from '../node-traces.ts';
@@ -156,6 +157,23 @@ describe('a task in a virtual machine', machinePrerequisites, () => {
     await eventuallyPasses(async () =>
       expect(await inside('web/client', 'wget -T 5 -qO- http://site')).toBe('changed'),
     );
+  });
+
+  it('boots with the handler that chooses between KVM and emulation', extended, async () => {
+    await apply('RuntimeClass', 'automatic', { handler: vmHandler }, 'node.k8s.io/v1');
+    await cluster.succeed(
+      'label',
+      'namespace',
+      'default',
+      'gantry.dev/runtime-class=automatic',
+      '--overwrite',
+    );
+    await apply('Pod', 'once', {
+      spec: { restartPolicy: 'Never', containers: [shell('main', 'true', small)] },
+    });
+    await expectContainers('once', [{ state: { terminated: { exitCode: 0 } } }]);
+    expect((await cluster.json<Task>('get', 'task', 'once')).spec.runtimeHandler).toBe(vmHandler);
+    await cluster.succeed('delete', 'pod', 'once');
   });
 
   it('leaves nothing behind when it is deleted', async () => {

@@ -140,13 +140,20 @@ export function hypervisorSeccomp(profile: SeccompProfile): SeccompProfile {
   };
 }
 
+/** What every boot prints. The two implementations of virtiofsd have no common option that sets the log level. */
+const routineLines = [
+  /^(virtio_session_mount: (Waiting|Received)|virtio_loop: Entry|fv_queue_set_started|fv_queue_thread: Start)/,
+  /^\[\S+ (INFO |WARN +virtiofsd\] Use of deprecated option)/,
+  /PCI: Fatal: No config space access function found/,
+];
+
 /** Returns the last words of QEMU, virtiofsd and the guest's kernel. */
 export async function lastConsoleLines(directory: string): Promise<string> {
   const log = await readFile(join(directory, 'own/console.log'), 'utf8').catch(() => '');
   // A kernel that panics prints its registers and stack after the reason.
   const lines = log.replace(/(Kernel panic[^\n]*).*/s, '$1').split(/[\r\n]+/);
   return lines
-    .filter(Boolean)
+    .filter((line) => line && !routineLines.some((pattern) => pattern.test(line)))
     .slice(-3)
     .join('; ')
     .replaceAll(/\p{Cc}/gu, ' ')

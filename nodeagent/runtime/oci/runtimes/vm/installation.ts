@@ -5,6 +5,7 @@ import { isAbsolute, join } from 'node:path';
 import { emulatedVmHandler } from '../../../../../api/kinds/tasks/virtual-machine.ts';
 import { ifMissing } from '../../../../../lib/errors.ts';
 import { succeeds } from '../../../../../lib/succeeds.ts';
+import { readIfExists } from '../../../../cgroup/cgroup-files.ts';
 import type { RuntimeHandler } from '../../../runtime.ts';
 import { findTool } from '../container-runtime.ts';
 
@@ -55,5 +56,14 @@ async function newestKernel(root: string): Promise<Kernel> {
 }
 
 export async function usesKvm({ name }: RuntimeHandler): Promise<boolean> {
-  return name !== emulatedVmHandler && succeeds(open('/dev/kvm', 'r+').then((device) => device.close()));
+  if (name === emulatedVmHandler || !hasVirtualizationExtensions(readIfExists('/proc/cpuinfo'))) return false;
+  return succeeds(open('/dev/kvm', 'r+').then((device) => device.close()));
+}
+
+/**
+ * Reports whether the processor has Intel VT-x or AMD-V. A rented machine without them can still have a /dev/kvm,
+ * from the module kvm_pvm. That runs only kernels that were built for it, and any other kernel hangs.
+ */
+export function hasVirtualizationExtensions(cpuinfo: string): boolean {
+  return /^flags\s*:.* (vmx|svm)( |$)/m.test(cpuinfo);
 }

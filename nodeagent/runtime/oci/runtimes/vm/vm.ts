@@ -10,6 +10,7 @@ import { dirname, join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { sandboxProblemOf } from '../../../../../api/kinds/tasks/sandbox-restrictions.ts';
 import {
+  emulatedVmHandler,
   isVirtualMachine,
   machineSize,
   virtualMachineSandbox,
@@ -58,7 +59,7 @@ export const virtualMachine: RuntimeType = {
   },
   async nodeWarning(handler) {
     if (handler.name !== vmHandler || (await usesKvm(handler))) return undefined;
-    return 'the node has no usable /dev/kvm, so QEMU emulates the processor, which is about ten times slower and has one core';
+    return 'the node lacks hardware virtualization or a usable /dev/kvm, so QEMU emulates the processor, which is about ten times slower and has one core';
   },
   containerProblem(task, container, { deviceEdits }) {
     if (deviceEdits?.length) return 'devices such as GPUs are not supported in a virtual machine';
@@ -92,9 +93,17 @@ class VirtualMachines extends Runc {
     });
     const { exitCode, stderr } = await this.#ask(container, ['clock'], { timeoutMs: bootTimeoutMs });
     if (exitCode === 0) return guestConfig({ ...spec, mounts }, { ...inputs, rootPath });
-    const cause = this.sawOomKill(container) ? 'it ran out of memory' : await lastConsoleLines(directory);
+    const cause = await this.#bootProblem(container, stderr.trim());
     killMachine(container);
-    throw new Error(`the virtual machine did not boot: ${cause || stderr.trim()}`);
+    throw new Error(`the virtual machine did not boot: ${cause}`);
+  }
+
+  async #bootProblem(container: OciContainer, clientError: string): Promise<string> {
+    if (this.sawOomKill(container)) return 'it ran out of memory';
+    const problem = (await lastConsoleLines(machineDirectory(container))) || clientError;
+    return (await usesKvm(this.#handler))
+      ? `${problem}; if KVM does not work on this node, use the runtime handler ${emulatedVmHandler}`
+      : problem;
   }
 
   async #hypervisorConfig(

@@ -5,7 +5,10 @@ import { packagesOfAgentFlags } from '../../../../../../cluster/host/system-pack
 import { runtimeHandlers } from '../../../../../../nodeagent/flag-values.ts';
 import { clientScript } from '../../../../../../nodeagent/runtime/oci/runtimes/vm/client-script.ts';
 import { guestScript } from '../../../../../../nodeagent/runtime/oci/runtimes/vm/guest-script.ts';
-import { unpackedKernel } from '../../../../../../nodeagent/runtime/oci/runtimes/vm/installation.ts';
+import {
+  hasVirtualizationExtensions,
+  unpackedKernel,
+} from '../../../../../../nodeagent/runtime/oci/runtimes/vm/installation.ts';
 import { machineUsesUserNamespace } from '../../../../../../nodeagent/task/user-range.ts';
 import { task } from '../../../../../kit/nodeagent-objects.ts';
 
@@ -72,4 +75,13 @@ it('the handler needs no path, and only its name installs QEMU', () => {
   ]);
   expect(packagesOfAgentFlags(['runtime-handlers=gantry-vm=/opt/kernel'])).toEqual(['vm']);
   expect(packagesOfAgentFlags(['runtime-handlers=vm=/bin/other', 'labels=gantry-vm=yes'])).toEqual([]);
+});
+
+it.each([
+  ['fpu vmx sse2', true],
+  ['fpu sse2 svm', true],
+  ['fpu hypervisor sse2', false],
+  ['fpu svm_lock sse2', false],
+])('a processor with the flags "%s" can run an ordinary kernel in KVM: %s', (flags, expected) => {
+  expect(hasVirtualizationExtensions(`processor\t: 0\nflags\t\t: ${flags}\nbugs\t\t:\n`)).toBe(expected);
 });
