@@ -124,7 +124,10 @@ function connectionOf(response: ServerResponse): Connection {
   return {
     write: (record) => {
       // Write each record as its own HTTP chunk, because some clients treat each chunk as one record.
+      // Node.js merges the writes of one tick into one chunk, unless the socket is already corked.
+      response.socket?.cork();
       response.write(record);
+      response.socket?.uncork();
       if (response.writableLength > maxUnreadBytes) response.destroy();
     },
     end: () => void response.end(),

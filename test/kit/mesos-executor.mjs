@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { Agent } from 'node:http';
 import mesos from 'mesos-framework';
+import './mesos-records.mjs';
 
 const retryMs = 200;
 const running = new Map();

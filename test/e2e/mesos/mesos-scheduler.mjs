@@ -7,6 +7,7 @@
  */
 import { createInterface } from 'node:readline';
 import mesosFramework from 'mesos-framework';
+import '../../kit/mesos-records.mjs';
 
 const [port, instances, path, id] = process.argv.slice(2);
 const mesos = mesosFramework.Mesos.getMesos();

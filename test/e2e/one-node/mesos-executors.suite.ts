@@ -11,6 +11,7 @@ import type { ExecutorInfo, Offer, TaskInfo, TaskStatus } from '../../../client/
 import { isAlive, signal } from '../../../cluster/host/process-identity.ts';
 import { eventually } from '../../kit/eventually.ts';
 import type { Lines } from '../../kit/lines.ts';
+import '../../kit/mesos-records.mjs';
 import type { LocalCluster } from '../local-cluster.ts';
 
 interface Scheduler {

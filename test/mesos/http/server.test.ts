@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
+import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { requestAuthenticator } from '../../../mesos/http/access.ts';
 import {
@@ -56,20 +57,18 @@ describe("the master's HTTP server", () => {
   });
 
   it('sends stream headers immediately and each record as a separate chunk', async () => {
-    const chunks: string[] = [];
-    const request = ask('/stream');
-    const head = new Promise<unknown>((resolve) => {
-      request.on('response', (response) => {
-        response.on('data', (chunk) => chunks.push(String(chunk))).on('error', () => {});
-        resolve(response.headers['mesos-stream-id']);
-      });
-    });
-    request.end();
-    expect(await head).toBe('s1');
+    // Node.js's HTTP client merges the chunks that arrive together, so the test reads the socket.
+    const socket = connect(server.port, '127.0.0.1');
+    let received = '';
+    socket.on('data', (bytes) => (received += bytes));
+    socket.write('POST /stream HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 0\r\n\r\n');
+    await eventually('the headers came', () => received.endsWith('\r\n\r\n'));
+    expect(received).toContain('mesos-stream-id: s1');
+    received = '';
     for (const record of ['1\na', '1\nb', '1\nc']) connection?.write(Buffer.from(record));
-    await eventually('all came', () => chunks.length === 3);
-    expect(chunks).toEqual(['1\na', '1\nb', '1\nc']);
-    request.destroy();
+    await eventually('all came', () => received.endsWith('c\r\n'));
+    expect(received).toBe('3\r\n1\na\r\n3\r\n1\nb\r\n3\r\n1\nc\r\n');
+    socket.destroy();
     await eventually('the master knows', () => closed === 1);
   });
 
