@@ -35,6 +35,7 @@ import { silentLogger } from '../../lib/logger.ts';
 import { poll } from '../../lib/poll.ts';
 import { seededRandom } from '../../lib/random.ts';
 import { readAll } from '../../lib/read-all.ts';
+import { hasPendingFileOperations } from './file-operations.ts';
 
 /** Extends the public TestCluster with the API server's internals, for Gantry's own tests. */
 export interface TestCluster extends PublicTestCluster {
@@ -111,8 +112,7 @@ export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise
   ended.catch(() => {});
   const slowFromMs = clock.monotonicMs() + 60_000;
   const stepMs = 10;
-  const mayAdvance = (): boolean =>
-    over || !process.getActiveResourcesInfo().some((type) => /^FSReq|CloseReq$/.test(type));
+  const mayAdvance = (): boolean => over || !hasPendingFileOperations();
   let awaitsFiles: boolean | undefined = true;
   const isOver = async (): Promise<boolean> => {
     if (awaitsFiles)

@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { until } from '../../../client/testing/until.ts';
 import { onClock } from '../../../cluster/testing/test-cluster.ts';
@@ -29,10 +29,11 @@ it('onClock finishes work that needs the clock again after slow I/O', async () =
   ).resolves.toBe('done');
 });
 
-it('onClock does not advance the clock while work reads files', async () => {
+it('onClock does not advance the clock while work reads or writes files', async () => {
   const clock = new VirtualClock(0);
   const work = async (): Promise<number> => {
-    for (let count = 0; count < 5; count++) await readFile(import.meta.filename);
+    for (let count = 0; count < 5; count++)
+      await writeFile('/dev/null', await readFile(import.meta.filename));
     return clock.now();
   };
   expect(await onClock(clock, work())).toBe(0);
