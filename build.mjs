@@ -105,7 +105,6 @@ const runtimePackages = [
   'classic-level',
   'etcd3',
   '@grpc/grpc-js',
-  'cockatiel',
   // These are large, and fastify needs them only for routes with schemas.
   '@fastify/ajv-compiler',
   '@fastify/fast-json-stringify-compiler',
@@ -333,7 +332,8 @@ function nodeOptions(digest) {
   return {
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
+    inject: ['./lib/older-nodejs.ts'],
     // Prefer a package's ES module build, whose named exports survive bundling.
     mainFields: ['module', 'main'],
     define: { GANTRY_BUILD: JSON.stringify(digest), GANTRY_COMMIT: JSON.stringify(commit) },

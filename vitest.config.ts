@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { defineConfig, type TestUserConfig } from 'vitest/config';
@@ -36,38 +35,23 @@ const waiting = {
 };
 
 /**
- * Makes V8 optimize a function later, which saves about 10% of the tests' CPU time. Later versions of Node.js
- * do not have this flag.
- */
-const optimizeLater = process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : [];
-
-/**
  * Settings that speed up the tests. Test files share a process, because reloading the modules for each file
  * would add about 50% to the test time. `--max-semi-space-size` gives V8 more memory for short-lived objects,
  * so that it collects garbage less often.
  */
-const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64', ...optimizeLater] };
+const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64'] };
 
 const [seed, evidence] = ['test/kit/property-seed.ts', 'test/tiers/failure-evidence.ts'];
 
 /** `npm test` runs on the system's Node.js and programs, even if the release has been unpacked for the other tiers. */
 const onSystem = { env: { GANTRY_TEST_BUILD: 'checkout' } };
 
-const releaseNode = join(import.meta.dirname, '.release-tree/dist/engines/bin/node');
-
-/**
- * Moves a project's own processes to the release's Node.js. It loads TypeScript without Vitest's module runner, and the
- * tests take about a third less CPU time.
- */
-function onReleaseNode({ setupFiles = [], env }: TestUserConfig): TestUserConfig {
-  return {
-    experimental: { viteModuleRunner: false, nodeLoader: false },
-    // A worker that waits for its cluster would otherwise collect its whole heap again and again.
-    execArgv: ['--no-memory-reducer'],
-    env: { ...env, GANTRY_TEST_SYSTEM_NODE: process.execPath },
-    setupFiles: ['test/tiers/system-node.ts', setupFiles].flat(),
-  };
-}
+/** Lets Node.js load the TypeScript files itself. Without Vitest's module runner, tests take a third less CPU time. */
+const nativeModules: TestUserConfig = {
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+  // A worker that waits for its cluster would otherwise collect its whole heap again and again.
+  execArgv: ['--no-memory-reducer'],
+};
 
 const tags = [
   { name: 'ci', description: 'runs in .ci/run, but not in `npm test`' },
@@ -94,13 +78,10 @@ export default defineConfig(({ mode }) => {
   const files = isTier(mode) ? testFiles.filter(({ tiers }) => tiers.has(mode)) : testFiles;
   // Guests, Ceph and load tests each keep a core busy.
   const slow = mode === 'release' ? { ...waiting, maxWorkers: Math.min(availableParallelism(), 4) } : waiting;
-  const hasRelease =
-    mode === 'ci' && existsSync(releaseNode) && process.env['GANTRY_TEST_BUILD'] !== 'checkout';
-  const pool = isolatedForks(hasRelease ? releaseNode : process.execPath);
+  const pool = isolatedForks();
   const project = (name: string, settings: TestUserConfig) => {
     const include = files.filter((file) => projectOf(file) === name).map(({ path }) => path);
-    const moved = hasRelease && pool !== 'forks' ? onReleaseNode(settings) : {};
-    return { test: { name, include, tags, pool, ...settings, ...moved } };
+    return { test: { name, include, tags, pool, ...settings, ...(mode === 'ci' && nativeModules) } };
   };
   return {
     test: {
@@ -111,7 +92,7 @@ export default defineConfig(({ mode }) => {
         project('unit', { ...quick, ...sharedProcess, ...onSystem, setupFiles: [seed] }),
         project('smoke', { ...quick, ...onSystem, setupFiles: [evidence] }),
         project('integration', { ...slow, ...sharedProcess, setupFiles: [seed, evidence] }),
-        project('e2e', { ...slow, isolate: false, execArgv: optimizeLater, setupFiles: [evidence] }),
+        project('e2e', { ...slow, isolate: false, setupFiles: [evidence] }),
       ],
     },
   };

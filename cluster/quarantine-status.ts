@@ -9,7 +9,6 @@ import {
   recordMessage,
   recordOf,
 } from '../client/quarantine/records.ts';
-import { groupBy } from '../lib/group-by.ts';
 
 /**
  * Returns a message for each object and namespace that is still quarantined. `leases` are the Leases in
@@ -26,6 +25,6 @@ export async function quarantineMessages(
       (await holdsCurrentObject(client, record, nowMs)) ? [recordMessage(record)] : [],
     ),
   );
-  const groups = [...groupBy(records, groupOf).values()].filter((group) => holdsGroup(group, nowMs));
+  const groups = [...Map.groupBy(records, groupOf).values()].filter((group) => holdsGroup(group, nowMs));
   return [...objects.flat(), ...groups.map(groupMessage)];
 }

@@ -32,7 +32,7 @@ export async function spawnSupervisor(
   const { execa } = await import('execa');
   const log = openSync(logFileOf(home, 'supervisor'), 'a');
   const options = { detached: true, reject: false, stdio: outputTo(log), cwd: '/', env: allocatorVariables };
-  const child = execa(node, args, options);
+  const child = execa(node, args, options).nodeChildProcess;
   child.unref();
   const isSettled = async (): Promise<boolean> =>
     child.pid === undefined ||

@@ -333,11 +333,11 @@ export class Supervisor {
         );
       state.exit = undefined;
       state.goneSinceMs = undefined;
-      child.on('exit', (_code, name) => {
+      child.nodeChildProcess.on('exit', (_code, name) => {
         if (state.running?.pid === child.pid) state.exit = { signal: name ?? undefined };
         this.#loop.wake();
       });
-      child.unref();
+      child.nodeChildProcess.unref();
       const identity = child.pid === undefined ? undefined : identify(child.pid);
       state.startedMs = nowMs;
       if (!identity) {

@@ -1,11 +1,4 @@
-/** Groups and counts items by a key. `groupBy` stands in for `Map.groupBy`, which Node.js 20 lacks. */
-
-/** Groups items by a key. The items of each group keep their order. */
-export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, T[]> {
-  const groups = new Map<K, T[]>();
-  for (const item of items) addToGroup(groups, keyOf(item), item);
-  return groups;
-}
+/** Builds groups one item at a time, and counts items by a key. `Map.groupBy` groups a whole collection. */
 
 /** Appends an item to the group with the key, and creates the group if needed. */
 export function addToGroup<T, K>(groups: Map<K, T[]>, key: K, item: T): void {

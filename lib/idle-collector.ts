@@ -67,7 +67,7 @@ export function idleCollector(target: CollectedProcess, clock: Clock): Loop {
 export function collectWhenIdle(): void {
   const { gc } = globalThis;
   if (!gc) return;
-  // Node.js 24 keeps the pages that an ordinary collection frees. Node.js 20 returns them, and only scavenges here.
+  // V8 keeps the pages that an ordinary collection frees.
   const shrink = (): void => gc({ type: 'major', execution: 'sync', flavor: 'last-resort' });
   const target: CollectedProcess = {
     cpuMs: ownCpuMs,

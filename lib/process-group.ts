@@ -9,7 +9,6 @@ import type { ChildProcess } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { systemClock, type Timer } from './clock.ts';
 import { tryOrUndefined } from './errors.ts';
-import { groupBy } from './group-by.ts';
 import { mainThreadStatSync } from './proc-stat.ts';
 
 export interface ProgramLimits {
@@ -31,9 +30,11 @@ export interface LimitedProgram<Child> {
   stoppedBy(): 'timeout' | 'abort' | undefined;
 }
 
-type Child = Pick<ChildProcess, 'pid' | 'exitCode' | 'stdout' | 'stderr'> & {
-  once(event: 'close', listener: () => void): unknown;
-};
+/** The result of `spawn` or of `execa`. */
+type Child = ChildProcess | { nodeChildProcess: ChildProcess };
+
+const processOf = (child: Child): ChildProcess =>
+  'nodeChildProcess' in child ? child.nodeChildProcess : child;
 
 /** Sends a signal to processes, and returns whether there were any. Signal 0 only checks that. */
 type Signaller = (name: NodeJS.Signals | 0) => boolean;
@@ -46,10 +47,11 @@ export function startInGroup<Started extends Child>(
   // Windows has no process groups, and would open a console window.
   const detached = !mayPrompt && process.platform !== 'win32';
   if (detached) forwardTerminalSignals();
-  const child = start({ detached });
+  const started = start({ detached });
+  const child = processOf(started);
   const { pid } = child;
   let reason: 'timeout' | 'abort' | undefined;
-  const program = { child, stoppedBy: () => reason };
+  const program = { child: started, stoppedBy: () => reason };
   if (pid === undefined) return program;
   let stopping: { send: Signaller; timer: Timer } | undefined;
   const closeOutput = (): void => {
@@ -108,7 +110,7 @@ function treeSignaller(root: number): Signaller {
       const stat = /^\d+$/.test(entry) ? mainThreadStatSync(Number(entry)) : undefined;
       return stat?.group === rootStat.group ? [{ ...stat, pid: Number(entry) }] : [];
     });
-    const children = groupBy(members, ({ parent }) => parent);
+    const children = Map.groupBy(members, ({ parent }) => parent);
     const tree = new Set(members.filter(({ pid, startTicks }) => known.get(pid) === startTicks));
     for (const { pid, startTicks } of tree) {
       known.set(pid, startTicks);

@@ -26,7 +26,7 @@ function fileDestination(name: string, fd: number): DestinationStream {
   let problem = '';
   const writeAll = (text: string): void => {
     const bytes = Buffer.from(text);
-    for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(fd, bytes, at);
   };
   return {
     write(line) {

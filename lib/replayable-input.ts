@@ -27,7 +27,7 @@ export class ReplayableInput {
   }
 
   async *fromStart(): AsyncGenerator<Buffer> {
-    for (let offset = 0; await this.has(offset); ) {
+    for (let offset = 0; await this.has(offset);) {
       const chunk = Buffer.allocUnsafe(Math.min(readBytes, this.#bytes - offset));
       const { bytesRead } = await (await this.#file!).read(chunk, 0, chunk.length, offset);
       offset += bytesRead;

@@ -83,7 +83,7 @@ export class ReleaseRequests {
       reject: false,
       stdio: outputTo(log),
       cwd: '/',
-    }).unref();
+    }).nodeChildProcess.unref();
     closeSync(log);
   }
 }

@@ -20,7 +20,7 @@ export type Source = 'conda-forge' | 'bookworm' | 'trixie' | 'forky' | 'upstream
 
 export interface Engine {
   source: Source;
-  /** The package's name. One of conda-forge can have a version constraint, as in `nodejs=24`. */
+  /** The package's name. One of conda-forge can have a version constraint, as in `nodejs=26`. */
   package: string;
   /** Maps a path in dist/engines (see lib/engines.ts) to the path of a file or a directory in the package. */
   files: Record<string, string>;
@@ -39,7 +39,7 @@ function engine(source: Source, name: string, [target, ...paths]: readonly strin
 /** conda-forge has the newest versions, and they run on old systems. */
 const currentPrograms: Record<Platform, Engine[]> = {
   x64: [
-    engine('conda-forge', 'nodejs=24', ['bin', 'bin/node']),
+    engine('conda-forge', 'nodejs=26', ['bin', 'bin/node']),
     // runc starts each container from a sealed copy of itself, which has no path, and so loads the system's libseccomp.
     // Debian 12's version lacks these functions. Check runc's source for calls to them before you allow a later version.
     {

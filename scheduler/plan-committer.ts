@@ -9,7 +9,6 @@ import { hasReason } from '../api/meta/api-error.ts';
 import { splitKey } from '../api/meta/object-meta.ts';
 import type { Bind, BindResult, Client, Eviction, Plan } from '../client/client.ts';
 import { type Clock, sleep } from '../lib/clock.ts';
-import { groupBy } from '../lib/group-by.ts';
 import type { Displacement, Placed } from './batch.ts';
 import type { Resident } from './core/snapshot/residents.ts';
 
@@ -222,7 +221,7 @@ function preemptionMessage({ gang }: Resident, { by, node }: { by: string; node:
 function byGang<Decided extends { gang?: string }>(
   decided: readonly Decided[],
 ): Map<string | undefined, Decided[]> {
-  const gangs = groupBy(decided, (one) => one.gang);
+  const gangs = Map.groupBy(decided, (one) => one.gang);
   return gangs;
 }
 

@@ -14,14 +14,7 @@ import type { Profile } from './core/profile.ts';
 import { SchedulerCore, type SchedulerCoreOptions } from './scheduler-core.ts';
 
 type Input =
-  | 'setTime'
-  | 'set'
-  | 'remove'
-  | 'decide'
-  | 'bound'
-  | 'bindFailed'
-  | 'evictionFailed'
-  | 'pluginOff';
+  'setTime' | 'set' | 'remove' | 'decide' | 'bound' | 'bindFailed' | 'evictionFailed' | 'pluginOff';
 type Call = [atMs: number, input: Input, ...asked: unknown[]];
 /** The node of each placed task, by the task's `namespace/name`. */
 type Places = Record<string, string>;

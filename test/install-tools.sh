@@ -52,10 +52,11 @@ if [ "$(cat "$tools/patroni/.installed" 2>/dev/null)" != "$patroni" ]; then
   echo "installing from Debian: $patroni" >&2
   rm -rf "$tools/patroni"
   # shellcheck disable=SC2086
-  node --import tsx test/tiers/unpack-debian-package.ts $patroni "$tools/patroni"
+  node test/tiers/unpack-debian-package.ts $patroni "$tools/patroni"
   /usr/bin/python3 -m compileall -q --invalidation-mode unchecked-hash "$tools/patroni/usr/lib"
   echo "$patroni" >"$tools/patroni/.installed"
 fi
+install "$tools/nodejs/20.20.2" nodejs=20.20.2
 install "$tools/openssh" openssh=10.5p1
 install "$tools/actionlint" actionlint=1.7.12
 install "$tools/linters" shellcheck=0.11.0 ruff=0.16.9
@@ -75,7 +76,7 @@ if command -v micromamba >/dev/null && [ "$(uname -m)" = x86_64 ]; then
   npm run --silent release -- tree
 fi
 [ "$tier" = release ] || exit 0
-for version in 22.22.3 24.16.0 25.8.2 26.10.0; do install "$tools/nodejs/$version" "nodejs=$version"; done
+for version in 22.22.3 24.16.0 26.10.0; do install "$tools/nodejs/$version" "nodejs=$version"; done
 install "$tools/pytorch" pytorch-cpu=2.14.1
 install "$tools/buildah" buildah=1.43 netavark
 install "$tools/gitea" gitea=1.25.5

@@ -92,7 +92,7 @@ export async function readBackup(file: Buffer): Promise<Backup> {
 }
 
 function* entriesIn(text: Buffer, from: number): Generator<BackupEntry> {
-  for (let start = from; start < text.length; ) {
+  for (let start = from; start < text.length;) {
     const end = text.indexOf(newline, start);
     const [key, value, encoding = 'utf8'] = JSON.parse(text.toString('utf8', start, end)) as [
       string,

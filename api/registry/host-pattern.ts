@@ -25,7 +25,7 @@ export function matchesHost(pattern: string, host: string): boolean {
  */
 function matches(pattern: string, text: string): boolean {
   let [at, star, resume] = [0, -1, 0];
-  for (let position = 0; position < text.length; ) {
+  for (let position = 0; position < text.length;) {
     const wanted = pattern[at];
     if (wanted === '*') [star, resume, at] = [at, position, at + 1];
     else if (wanted === '?' || wanted === text[position]) [at, position] = [at + 1, position + 1];

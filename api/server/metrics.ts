@@ -4,7 +4,6 @@
  */
 
 import { Counter, Gauge, Registry } from 'prom-client';
-import { groupBy } from '../../lib/group-by.ts';
 import { type DropReason, dropReasons } from '../meta/dropped-connection.ts';
 import { component, RequestMetrics, type RequestObservation } from './request-metrics.ts';
 
@@ -155,7 +154,7 @@ export class Metrics {
   }
 
   plan(mode: string, outcomes: readonly ({ reason: string } | undefined)[]): void {
-    for (const [outcome, { length }] of groupBy(outcomes, (failure) => failure?.reason ?? 'bound'))
+    for (const [outcome, { length }] of Map.groupBy(outcomes, (failure) => failure?.reason ?? 'bound'))
       this.#binds.inc({ mode, outcome }, length);
   }
 

@@ -1,7 +1,6 @@
 /** Builds the options of the etcd3 client for one etcd member: its gRPC settings and TLS. */
 import { checkServerIdentity } from 'node:tls';
 import { Channel, type ClientOptions, credentials } from '@grpc/grpc-js';
-import { noop } from 'cockatiel';
 import type { IOptions } from 'etcd3';
 import { bareHost, familyOf } from '../../lib/ip-address.ts';
 
@@ -33,11 +32,16 @@ const channelOptions = {
   'grpc.use_local_subchannel_pool': 1,
 };
 
+type FaultPolicy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
+
+/** Replaces etcd3's retries and circuit breaker, of whose policies it calls only `execute`. */
+const callOnce = { execute: async (call: () => unknown) => call() } as FaultPolicy;
+
 /** `endpoint` is the member's `host:port`. */
 export function clientOptions(endpoint: string, tls: EtcdTls | undefined): IOptions {
   return {
     hosts: endpoint,
-    faultHandling: { host: () => noop, global: noop },
+    faultHandling: { host: () => callOnce, global: callOnce },
     grpcOptions: { ...channelOptions, ...(tls && tlsOptions(endpoint, tls)) },
   };
 }

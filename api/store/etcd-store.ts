@@ -129,7 +129,7 @@ export class EtcdStore implements Store {
     let { revision, after } = options;
     const items: KeyValue[] = [];
     let count: number | undefined;
-    for (let size = keysOnly ? pageSize : firstPageSize; ; ) {
+    for (let size = keysOnly ? pageSize : firstPageSize; ;) {
       const wanted = Math.min(size, limit - items.length);
       const page = await this.#range(
         { ...this.#keys.range(prefix, after), limit: wanted, keys_only: keysOnly },

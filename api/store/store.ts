@@ -76,8 +76,7 @@ export interface Compare {
  * it afterwards.
  */
 export type Operation =
-  | { type: 'put'; key: string; value: Buffer; leaseId?: number }
-  | { type: 'delete'; key: string };
+  { type: 'put'; key: string; value: Buffer; leaseId?: number } | { type: 'delete'; key: string };
 
 export interface Transaction {
   compares: readonly Compare[];
@@ -98,8 +97,7 @@ export type TransactionResult =
   | { succeeded: false; revision: Revision; current: (KeyValue | undefined)[] };
 
 export type StoreEvent =
-  | { type: 'put'; kv: KeyValue }
-  | { type: 'delete'; key: string; modRevision: Revision };
+  { type: 'put'; kv: KeyValue } | { type: 'delete'; key: string; modRevision: Revision };
 
 export interface WatchHandler {
   /**

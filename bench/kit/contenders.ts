@@ -51,7 +51,7 @@ export const floor: Contender = {
   startCluster: workingTree.startCluster,
   async startComponents(cluster) {
     const config = await cluster.clusterConfig();
-    const program = ['--import', import.meta.resolve('tsx'), join(import.meta.dirname, 'floor-server.ts')];
+    const program = [join(import.meta.dirname, 'floor-server.ts')];
     const args = [new URL(config.server).port, cluster.storeUrl, cluster.pkiDirectory];
     await cluster.kill('apiserver');
     cluster.startProgram('floor', process.execPath, [...program, ...args]);

@@ -53,13 +53,7 @@ export async function startLoad(
   from: Pick<SeparateMachine, 'start'>,
   url: string,
 ): Promise<(fromMs: number) => Promise<RequestResult[]>> {
-  const running = from.start(
-    process.execPath,
-    '--import',
-    'tsx',
-    join(import.meta.dirname, 'steady-load.ts'),
-    url,
-  );
+  const running = from.start(process.execPath, join(import.meta.dirname, 'steady-load.ts'), url);
   await once(running.stdout, 'data');
   return async (fromMs) => {
     running.stdin.end(String(fromMs));

@@ -36,7 +36,7 @@ export async function run(args: string[]): Promise<Table> {
   let server: LimitedMachine | undefined;
   const measuring = async (): Promise<Table['rows']> => {
     await world.startServers();
-    await world.publish('node:22-slim');
+    await world.publish('node:26-slim');
     const machine = await world.add('small', 'public');
     server = new LimitedMachine(machine);
     await server.limit(limits);

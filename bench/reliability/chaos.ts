@@ -92,7 +92,7 @@ class Soak {
     const spared = servers.find((server) => server !== database)!;
     const killable = machines.filter((machine) => machine !== spared);
     try {
-      for (let round: string[] = []; this.#minute < minutes; ) {
+      for (let round: string[] = []; this.#minute < minutes;) {
         if (round.length === 0) round = shuffled(names, this.#random);
         await this.#inject(round.shift()!, killable);
         await this.#sampleMemory(spared);

@@ -1,6 +1,5 @@
 /** Breaks a real application in many ways, and scores the answers of `gantry why`. The answers go to standard error. */
 import { parseArgs } from 'node:util';
-import { groupBy } from '../../lib/group-by.ts';
 import { comparisonBreakages } from '../kit/incidents/comparison.ts';
 import { developmentBreakages } from '../kit/incidents/development.ts';
 import { heldOutBreakages } from '../kit/incidents/held-out.ts';
@@ -69,7 +68,7 @@ export async function run(args: string[]): Promise<Table[]> {
     await runQueue(alone, cluster, report);
   });
   if (cases.some(({ incident }) => !incident.isComplete)) process.exitCode = 1;
-  return [...groupBy(cases, ({ group }) => group)].map(([group, members]) =>
+  return [...Map.groupBy(cases, ({ group }) => group)].map(([group, members]) =>
     (mode === 'validate' ? validationTableOf : tableOf)(group, members),
   );
 }

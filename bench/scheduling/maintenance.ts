@@ -65,7 +65,7 @@ export async function run([count = '1000', seed = '1']: string[]): Promise<Table
 /** Divides the nodes among services of 20 to 100 replicas, of which a tenth may be unavailable. */
 function partition(prefix: string, all: readonly string[], random: Random): Service[] {
   const services: Service[] = [];
-  for (const left = shuffled(all, random); left.length > 0; ) {
+  for (const left = shuffled(all, random); left.length > 0;) {
     const nodes = left.splice(0, 10 * (2 + Math.floor(random.next() * 9)));
     services.push({
       name: `${prefix}${services.length}`,

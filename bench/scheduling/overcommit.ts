@@ -127,7 +127,7 @@ class OvercommitSimulation {
     this.#lenders = Array.from({ length: nodes }, (_, at) => this.#lenderOf(at));
     for (const at of this.#lenders.keys()) {
       this.#tellNode(at);
-      for (let free = nodeMilli * 0.85; free >= 1000; ) {
+      for (let free = nodeMilli * 0.85; free >= 1000;) {
         const cpuMilli = Math.min(free, [1000, 2000, 4000][Math.floor(this.#random.next() * 3)]!);
         free -= cpuMilli;
         this.#start(this.#taskOf(production, cpuMilli), at);

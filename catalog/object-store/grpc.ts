@@ -6,6 +6,7 @@ import {
   type Http2Server,
   type IncomingHttpHeaders,
   type SecureClientSessionOptions,
+  type ServerHttp2Stream,
 } from 'node:http2';
 import { buffer } from 'node:stream/consumers';
 
@@ -78,7 +79,7 @@ export class GrpcClient {
 
 /** The signal of `handle` aborts when the client gives up. */
 export function grpcServer(handle: GrpcClient['call']): Http2Server {
-  return createServer({ maxSessionMemory }).on('stream', async (stream, headers) => {
+  return createServer({ maxSessionMemory }).on('stream', async (stream: ServerHttp2Stream, headers) => {
     const abort = new AbortController();
     stream.on('aborted', () => abort.abort()).on('error', () => abort.abort());
     try {

@@ -82,7 +82,7 @@ parameters:
     default: gcr.io/etcd-development/etcd:v3.5.30
   - name: helperImage
     description: The container image of Node.js, which runs the helpers of the index.
-    default: node:24.16.0-alpine
+    default: node:26.10.0-alpine
 checks:
   - rule: ${{ parameters.servers <= 1000 }}
     message: servers must be at most 1000

@@ -6,7 +6,6 @@
 import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import { names } from '../../api/kinds/names.ts';
 import { csvText } from '../../lib/csv-text.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { counted } from '../../lib/plural.ts';
 import { dayText } from '../../lib/terminal/local-time.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
@@ -87,7 +86,7 @@ function checkOptions({ by, output, prices, details, terminations }: UsageOption
 function inOrder(rows: readonly string[][], by: string): string[][] {
   const hasNamespace = by === 'job' || by === 'task';
   const shortOf = (group: string): string => (hasNamespace ? group.slice(group.indexOf('/') + 1) : group);
-  const namesakes = groupBy([...new Set(rows.map(([group = '']) => group))], shortOf);
+  const namesakes = Map.groupBy([...new Set(rows.map(([group = '']) => group))], shortOf);
   return rows
     .map(([group = '', ...rest]) => [
       namesakes.get(shortOf(group))!.length > 1 ? group : shortOf(group),

@@ -34,16 +34,16 @@ export function decodeMessage(name: MessageName, coding: Coding, bytes: Buffer):
   if (coding !== 'application/json')
     return plain(type, type.decode(countingReader(bytes, new InputBudget(limits))));
   const message = type.fromObject(parseMesosJson(bytes, limits) as Record<string, unknown>);
-  const problem = type.verify(message);
+  const problem = typeOf(name, 'CLOSED').verify(message);
   if (problem !== null) throw new Error(problem);
   return plain(type, message);
 }
 
-/** Counts where protobufjs reads a 32-bit integer, as it does for the length of every nested message. */
+/** Counts the fields as protobufjs reads their tags. */
 function countingReader(bytes: Buffer, budget: InputBudget): Reader {
   const reader = protobuf.Reader.create(bytes);
-  const read = reader.uint32.bind(reader);
-  reader.uint32 = () => {
+  const read = reader.tag.bind(reader);
+  reader.tag = () => {
     budget.count(1);
     return read();
   };
@@ -60,24 +60,30 @@ function plain(type: Type, message: object): unknown {
   return type.toObject(message as never, { enums: String, bytes: String, longs: Number });
 }
 
-let known: Namespace | undefined;
+/** protobufjs drops an unknown number of a closed enum when it reads, but verifies only the numbers of closed enums. */
+const known: { OPEN?: Namespace; CLOSED?: Namespace } = {};
 
 /**
  * Returns the protobuf type of a message. The definitions are parsed lazily, so that importing this module is
  * cheap.
  */
-function typeOf(name: MessageName): Type {
-  known ??= readDefinitions(definitions + operatorDefinitions);
-  return known.lookupType(plainName(name));
+function typeOf(name: MessageName, enums: keyof typeof known = 'OPEN'): Type {
+  known[enums] ??= readDefinitions(definitions + operatorDefinitions, enums);
+  return known[enums].lookupType(plainName(name));
 }
+
+/** Selects the encoding of proto2, which Mesos uses. */
+const preamble = `edition = "2023";
+option features.repeated_field_encoding = EXPANDED;
+option features.utf8_validation = NONE;`;
 
 /**
  * Translates Mesos message definitions from Gantry's compact notation to .proto source. Then parses that
  * source with the protobuf library.
  */
-function readDefinitions(text: string): Namespace {
+function readDefinitions(text: string, enums: keyof typeof known): Namespace {
   const lines = text.trim().split(/\n+(?! )/);
-  const source = ['syntax = "proto2";', ...lines.map(toProtoSource)].join('\n');
+  const source = [preamble, `option features.enum_type = ${enums};`, ...lines.map(toProtoSource)].join('\n');
   return protobuf.parse(source, { keepCase: true }).root.resolveAll();
 }
 
@@ -92,8 +98,9 @@ function field(text: string): string {
   const [, number, name, required, type = 'string', many] =
     /^(\d+) (\w+)(!)?(?: ([\w.]+)(\[\]|\{\})?)?$/.exec(text) ?? [];
   if (many === '{}') return `map<string, ${plainName(type)}> ${name} = ${number};`;
-  const rule = many ? 'repeated' : required ? 'required' : 'optional';
-  return `${rule} ${plainName(type)} ${name} = ${number};`;
+  const declaration = `${plainName(type)} ${name} = ${number}`;
+  if (many) return `repeated ${declaration};`;
+  return required ? `${declaration} [features.field_presence = LEGACY_REQUIRED];` : `${declaration};`;
 }
 
 function enumValue(text: string): string {

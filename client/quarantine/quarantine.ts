@@ -10,7 +10,6 @@ import { Lease } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import type { Failure, TracedWork } from '../../lib/heartbeat.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
@@ -164,7 +163,7 @@ export class Quarantine implements WorkGuard {
       ...this.#leases.cache.list().flatMap((lease) => recordOf(lease) ?? []),
       ...this.#unstored,
     ];
-    this.#groups = groupBy(
+    this.#groups = Map.groupBy(
       records.filter(({ component }) => component === this.#options.component),
       groupOf,
     );

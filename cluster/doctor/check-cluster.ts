@@ -11,7 +11,6 @@ import { kubernetesServiceName } from '../../api/server/reconcilers/kubernetes-s
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { isInRange, networkOf } from '../../lib/ip-address.ts';
 import { someNames } from '../../lib/name-list.ts';
@@ -209,10 +208,14 @@ export function judgeNodeLimits(nodes: readonly Node[], limits: ReadonlyMap<Node
     };
     return (own ? limitProblems(own, load) : []).map((finding) => ({ finding, name: metadata.name }));
   });
-  const problems = [...groupBy(found, ({ finding }) => JSON.stringify(finding)).values()].flatMap((group) => {
-    const names = nodesText(group.map(({ name }) => name));
-    return group.slice(0, 1).map(({ finding }) => ({ ...finding, message: `${names}: ${finding.message}` }));
-  });
+  const problems = [...Map.groupBy(found, ({ finding }) => JSON.stringify(finding)).values()].flatMap(
+    (group) => {
+      const names = nodesText(group.map(({ name }) => name));
+      return group
+        .slice(0, 1)
+        .map(({ finding }) => ({ ...finding, message: `${names}: ${finding.message}` }));
+    },
+  );
   return problemsOr(
     problems,
     ok(`the kernel's limits suffice on ${limits.size} of ${machines.length} nodes`),

@@ -91,8 +91,8 @@ export function judgePrograms(
   });
   return [
     ok([`Node.js ${node}`, ...versions].join(', ')),
-    ...(isOlder(node, '20.19')
-      ? [warning(`Node.js ${node} is not supported`, 'install Node.js 20.19 or newer')]
+    ...(isOlder(node, '26')
+      ? [warning(`Node.js ${node} is not supported`, 'install Node.js 26 or newer')]
       : []),
     ...missingPrograms(programs, hasApt),
     ...programs.flatMap((program) => [...reachOf(program), ...ageOf(program)]),

@@ -15,7 +15,6 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import { kubernetesServiceName } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import type { Client } from '../../client/client.ts';
 import { listPages } from '../../client/list-pages.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { someNames } from '../../lib/name-list.ts';
 import { isPublicAddress } from '../../lib/public-address.ts';
 import { hasEtcdFilter } from '../install/etcd-filter.ts';
@@ -95,7 +94,7 @@ function taskLines(tasks: readonly Task[], nodes: ReadonlySet<string>): string[]
     return `hostPort of ${spec.job ? `job ${metadata.namespace}/${spec.job}` : `task ${keyOf(task)}`}`;
   };
   const placed = tasks.filter((task) => nodes.has(task.spec.nodeName ?? '') && !waitsForPort(task));
-  return [...groupBy(placed, ownerOf)].flatMap(([owner, own]) =>
+  return [...Map.groupBy(placed, ownerOf)].flatMap(([owner, own]) =>
     line(own.flatMap(publicPortsOf), `${owner}, on ${someNames(own.map(({ spec }) => spec.nodeName ?? ''))}`),
   );
 }
@@ -125,7 +124,7 @@ function publicAddressLines(service: Service): string[] {
 
 function judgeFilters(nodes: readonly Node[]): Finding[] {
   const filterOf = ({ status }: Node) => conditionOf(status.conditions, portsFilteredCondition);
-  return [...groupBy(nodes, (node) => filterOf(node)?.message).values()].map((alike) => {
+  return [...Map.groupBy(nodes, (node) => filterOf(node)?.message).values()].map((alike) => {
     const names = `${alike.length > 1 ? 'nodes' : 'node'} ${someNames(alike.map(({ metadata }) => metadata.name))}`;
     const filter = filterOf(alike[0]!);
     if (filter?.status === 'True') return ok(`${names}: ${filter.message}`);

@@ -121,9 +121,12 @@ export function runProgram({
       );
       return;
     }
-    child.once('close', onExit);
+    child.nodeChildProcess.once('close', onExit);
     // Wait briefly after the exit event, because the program's last output may arrive after that event.
-    child.once('exit', (code, by) => void systemClock.after(outputDrainMs, () => onExit(code, by)));
+    child.nodeChildProcess.once(
+      'exit',
+      (code, by) => void systemClock.after(outputDrainMs, () => onExit(code, by)),
+    );
   });
 }
 

@@ -2,7 +2,6 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { type ApiResource, Discovery } from '../../operations/objects/discovery.ts';
 import type { Located } from '../../operations/objects/object-source.ts';
 import { checkName } from '../../operations/objects/target.ts';
@@ -31,7 +30,7 @@ export class KindCatalog {
   async list(): Promise<Kind[]> {
     const resources = await (await this.#rediscover()).all();
     const listable = resources.filter(({ verbs }) => verbs.includes('list'));
-    return [...groupBy(listable, typeOf)].map(([type, [preferred]]) => {
+    return [...Map.groupBy(listable, typeOf)].map(([type, [preferred]]) => {
       const { group, apiVersion, kind, singular, shortNames, namespaced } = preferred!;
       return {
         type,

@@ -1,5 +1,4 @@
 /** Decides which exclusive CPUs a container gets. Pure functions. */
-import { groupBy } from '../../lib/group-by.ts';
 
 /**
  * Chooses `count` logical CPUs from `free`. Returns undefined if too few are free. Prefers to take all
@@ -12,7 +11,7 @@ export function chooseCpus(
   coreOf: (cpu: number) => string,
 ): number[] | undefined {
   if (free.length < count) return undefined;
-  const cores = groupBy(free, coreOf);
+  const cores = Map.groupBy(free, coreOf);
   const chosen: number[] = [];
   for (const threads of [...cores.values()].sort((left, right) => right.length - left.length))
     if (chosen.length + threads.length <= count) chosen.push(...threads);

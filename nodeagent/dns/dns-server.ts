@@ -89,7 +89,7 @@ export class DnsServer {
     connection.setTimeout(idleMs, () => connection.destroy());
     connection.on('close', () => this.#connections.delete(connection));
     connection.on('error', () => connection.destroy());
-    connection.on('data', (chunk) => {
+    connection.on('data', (chunk: Buffer) => {
       for (const message of frames.read(chunk))
         void this.#respond(
           message,

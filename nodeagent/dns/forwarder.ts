@@ -140,7 +140,7 @@ function askByTcp(
   const socket = connect(port, address);
   const frames = new FrameReader();
   socket.on('connect', () => socket.write(framed(query)));
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     for (const answer of frames.read(chunk)) onResponse(answer);
   });
   socket.on('error', onError);

@@ -24,7 +24,6 @@ import { hostAliasesAnnotation, serviceNameLabel } from '../../api/kinds/service
 import type { NameKey } from '../../api/kinds/services/task-names.ts';
 import { withinShares } from '../../api/kinds/services/traffic-share.ts';
 import { hostAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
 import { type Random, shuffled } from '../../lib/random.ts';
 import { composeHost } from './compose-names.ts';
@@ -244,7 +243,7 @@ function readyTargets(slices: readonly EndpointSlice[], random: Random): Target[
 /** Limits a staged release's new tasks to their share of the answer, because A and AAAA records have no weights. */
 function withinTrafficShares(targets: readonly Target[]): readonly Target[] {
   if (!targets.some(({ hints }) => hints)) return targets;
-  const byFamily = groupBy(targets, ({ address }) => isIP(address));
+  const byFamily = Map.groupBy(targets, ({ address }) => isIP(address));
   return [...byFamily.values()].flatMap((ofFamily) => withinShares(ofFamily));
 }
 

@@ -109,7 +109,7 @@ export function formatEntries(
 ): Buffer {
   const prefix = `${new Date(timeMs).toISOString().replace('Z', '000000+00:00')} ${stream}`;
   const parts: Buffer[] = [];
-  for (let begin = 0; begin < output.length; ) {
+  for (let begin = 0; begin < output.length;) {
     const end = output.indexOf(newline, begin);
     const text = output.subarray(begin, end < 0 ? undefined : end);
     parts.push(Buffer.from(`${prefix} ${end < 0 ? 'P' : 'F'} `), text, lineFeed);

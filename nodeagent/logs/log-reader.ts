@@ -179,7 +179,7 @@ async function* chunksOf(
   const handle = await openSegment(segment);
   if (!handle) return;
   try {
-    for (let at = offset; at < segment.to; ) {
+    for (let at = offset; at < segment.to;) {
       const length = Math.min(chunkBytes, segment.to - at);
       const { bytesRead, buffer } = await handle.read(
         Buffer.allocUnsafe(length),

@@ -44,11 +44,11 @@ async function* entriesBackwards(
   handle: FileHandle,
 ): AsyncGenerator<{ beginsAt: number; head: Buffer<ArrayBuffer> }> {
   let later = Buffer.alloc(0);
-  for (let to = (await handle.stat()).size; to > 0; ) {
+  for (let to = (await handle.stat()).size; to > 0;) {
     const from = Math.max(0, to - blockBytes);
     const bytes = Buffer.concat([Buffer.alloc(to - from), later]);
     await handle.read(bytes, 0, to - from, from);
-    for (let end = to - from; end > 0; ) {
+    for (let end = to - from; end > 0;) {
       const begin = bytes.lastIndexOf(newline, end - 1) + 1;
       if (begin === 0) break;
       yield { beginsAt: from + begin, head: bytes.subarray(begin, begin + headBytes) };

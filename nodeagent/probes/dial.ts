@@ -63,6 +63,7 @@ export async function connectThrough(
   const { stdin, stdout, stderr } = child;
   // Wrap the child process's stdin and stdout in a stream immediately, because the execa library discards
   // output that has no reader.
+  // @ts-expect-error: Node.js accepts a pair of its own streams, but its types list only a pair of web streams.
   const stream = quiet(Duplex.from({ readable: stdout, writable: stdin }));
   let problem = '';
   stderr.on('data', (chunk: Buffer) => {

@@ -4,7 +4,6 @@
  */
 import { readdir, readlink } from 'node:fs/promises';
 import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { socketsIn } from './socket-table.ts';
 
 interface Listener {
@@ -30,7 +29,7 @@ export async function listeningPortsOf(
   const all = (
     await Promise.all(['tcp', 'tcp6'].map((file) => listenersIn(`/proc/${pids[0]}/net/${file}`)))
   ).flat();
-  const byPort = groupBy(
+  const byPort = Map.groupBy(
     all.filter(({ inode }) => own?.has(inode) ?? true),
     ({ port }) => port,
   );

@@ -94,7 +94,7 @@ interface Counted {
 function familyOf(leader: number, rows: readonly ProcessRow[]): ProcessRow[] {
   const family = new Set(rows.filter(({ group }) => group === leader));
   const pids = new Set([...family].map(({ pid }) => pid));
-  for (let before = -1; before < family.size; ) {
+  for (let before = -1; before < family.size;) {
     before = family.size;
     for (const row of rows)
       if (pids.has(row.parent)) {

@@ -1,6 +1,5 @@
 /** Rewrites steps into forms in which buildah gives BuildKit's result. buildah-differences.ts says why. Pure functions. */
 import { posix } from 'node:path';
-import { groupBy } from '../../lib/group-by.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import { shellQuoted } from '../../lib/shell-quote.ts';
 import { errorAtLine, type Heredoc } from './dockerfile.ts';
@@ -210,7 +209,7 @@ export function exposedPorts(stage: Stage): string[] {
 
 /** Splits the ports over EXPOSE steps, to fit buildah's line length. All protocols of a port stay in one step. */
 export function exposeSteps(ports: readonly string[], stage: Stage): Step[] {
-  const groups = groupBy(ports, (port) => String(Math.floor(Number.parseInt(port, 10) / 1000)));
+  const groups = Map.groupBy(ports, (port) => String(Math.floor(Number.parseInt(port, 10) / 1000)));
   return [...groups.values()].map((group) => newStep('EXPOSE', group, stage));
 }
 

@@ -4,7 +4,6 @@ import { posix, resolve } from 'node:path';
 import { Job } from '../../api/kinds/resources.ts';
 import { pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { buildImage } from '../build/build-image.ts';
 import type { BuildTools } from '../build/build-tools.ts';
@@ -89,7 +88,7 @@ export async function provideImages(project: Project, request: ImageRequest): Pr
   ]);
   failure.signal.throwIfAborted();
   const provided = [...groups.flatMap(({ users }) => users), ...pulled];
-  for (const [image, users] of groupBy(provided, ({ name, image = '' }) => images.get(name) ?? image)) {
+  for (const [image, users] of Map.groupBy(provided, ({ name, image = '' }) => images.get(name) ?? image)) {
     const { name } = users[0]!;
     const found = onNodes.get(name);
     const settings = await (found

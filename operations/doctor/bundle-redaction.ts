@@ -4,7 +4,6 @@
  * form of a credential. Pure functions.
  */
 import type { Task } from '../../api/kinds/resources.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { isJsonObject } from '../../lib/json.ts';
 import { withoutProgramText } from '../why/redaction.ts';
 
@@ -48,7 +47,7 @@ export class Redactor {
   constructor(values: Iterable<string>) {
     const usable = [...new Set(values)].filter((value) => value.length >= minValueLength);
     usable.sort((left, right) => right.length - left.length);
-    this.#values = groupBy(usable, (value) => value.slice(0, minValueLength));
+    this.#values = Map.groupBy(usable, (value) => value.slice(0, minValueLength));
   }
 
   text(text: string): string {

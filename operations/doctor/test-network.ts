@@ -6,7 +6,6 @@ import { taskNetworksCondition } from '../../api/kinds/names.ts';
 import { Service } from '../../api/kinds/resources.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { familyOf } from '../../lib/ip-address.ts';
 import {
   forEach,
@@ -38,7 +37,7 @@ const inBrackets = (address: string): string => (address.includes(':') ? `[${add
 /** Returns a ring for each IP family. A node that is alone in its family has a path to itself. */
 export function ringPaths(nodes: readonly RunningNode[]): Path[] {
   const ends = nodes.flatMap((to) => to.addresses.map((address) => ({ to, address })));
-  return [...groupBy(ends, ({ address }) => familyOf(address)).values()].flatMap((ring) =>
+  return [...Map.groupBy(ends, ({ address }) => familyOf(address)).values()].flatMap((ring) =>
     ring.map(({ to: from }, index) => ({ from, ...ring[(index + 1) % ring.length]! })),
   );
 }

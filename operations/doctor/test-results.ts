@@ -3,7 +3,6 @@
  *
  * Invariant: a step is `ok` only for the nodes on which it was seen to pass.
  */
-import { groupBy } from '../../lib/group-by.ts';
 import { someNames } from '../../lib/name-list.ts';
 
 const steps = [
@@ -73,7 +72,7 @@ export class TestResults {
 
   /** Returns the findings in the order of the steps. Nodes with the same result share a finding. */
   findings(): TestFinding[] {
-    const groups = groupBy(
+    const groups = Map.groupBy(
       this.#observations,
       ({ check, status, message }) => `${check} ${status} ${message}`,
     );

@@ -6,7 +6,6 @@ import { from, lastValueFrom, mergeMap, toArray } from 'rxjs';
 import { isAbout, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import { undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import type { ClusterAccess } from '../objects/cluster-access.ts';
 import { parseTargets } from '../objects/target.ts';
 import { authorOf, changeText } from './change-summary.ts';
@@ -128,7 +127,10 @@ async function changesOf(
 ): Promise<Map<JournalEntry, string>> {
   const texts = new Map<JournalEntry, string>();
   const newestFirst = entries.filter(({ user }) => user !== undefined).reverse();
-  const objects = groupBy(newestFirst, ({ kind, namespace = '', name }) => `${kind}/${namespace}/${name}`);
+  const objects = Map.groupBy(
+    newestFirst,
+    ({ kind, namespace = '', name }) => `${kind}/${namespace}/${name}`,
+  );
   const describe = async (group: JournalEntry[]): Promise<void> => {
     const [{ kind, namespace, name }] = group as [JournalEntry];
     const resource = await access.discovery.one(kind).catch(undefinedIfNotFound);

@@ -247,7 +247,7 @@ class Drain {
     // Do not evict a task whose volume has not moved: it can run nowhere else, and may still be running.
     const evictable = tasks.filter((task) => !moves.willEvict(task));
     await moves.cancel(`node ${name} is unreachable`);
-    for (let waiting = evictable; waiting.length > 0; ) {
+    for (let waiting = evictable; waiting.length > 0;) {
       const evicted = nextBandToEvict(waiting, ({ spec }) => effectivePriority(spec))?.tasks ?? waiting;
       await this.#drainNextBand(waiting);
       waiting = waiting.filter((task) => !evicted.includes(task));

@@ -7,7 +7,6 @@ import { taskHealth } from '../../api/kinds/tasks/task-health.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { isProblem } from '../../api/meta/health.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { NextDeadline } from '../../lib/next-deadline.ts';
 import { newSettings } from '../jobs/job-settings.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
@@ -99,7 +98,7 @@ function batchText(job: Job): string {
  * example task.
  */
 export function notRunningReasons(tasks: readonly Task[], nowMs: number): string[] {
-  const byReason = groupBy(tasks, (task) => obstacleOf(task, nowMs));
+  const byReason = Map.groupBy(tasks, (task) => obstacleOf(task, nowMs));
   byReason.delete(undefined);
   return [...byReason]
     .sort(([, left], [, right]) => right.length - left.length)

@@ -42,7 +42,7 @@ async function copyStream(context: WatchContext, source: OutputSource, stream: O
   const query = { ...logQueryOf(task), stream: stream === 'stdout' ? 'Stdout' : 'Stderr', follow: true };
   const request = { path: objectPath(Task, task.metadata, 'log'), query, hasExited: () => ended.aborted };
   let delivered = 0;
-  for (let lastTries = 0; !context.signal.aborted; ) {
+  for (let lastTries = 0; !context.signal.aborted;) {
     const isLast = ended.aborted;
     try {
       let skip = delivered;

@@ -161,7 +161,7 @@ async function submit(trace: readonly SimTask[], run: Run, meter: LiveMeter): Pr
   const { client, clock, signal, speed } = run;
   const beganMs = clock.monotonicMs();
   const dueMs = ({ arrival }: SimTask): number => beganMs + ((arrival - trace[0]!.arrival) * 1000) / speed;
-  for (let next = 0; next < trace.length && !signal.aborted; ) {
+  for (let next = 0; next < trace.length && !signal.aborted;) {
     const nowMs = clock.monotonicMs();
     const due = trace.slice(next, next + writesAtOnce).filter((one) => dueMs(one) <= nowMs);
     const drafts = due.map((one, at) => draftOf(one, `t${next + at}`, run));

@@ -43,8 +43,7 @@ export interface LogSelection {
  * because failing the stream would also stop the other containers' logs.
  */
 export type LogEvent =
-  | { type: 'line'; source: LogSource; line: string }
-  | { type: 'failed'; source: LogSource; error: unknown };
+  { type: 'line'; source: LogSource; line: string } | { type: 'failed'; source: LogSource; error: unknown };
 
 const retryMs = 1000;
 

@@ -12,7 +12,6 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { type Job, type Resource, Task } from '../../api/kinds/resources.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { idKey, idOf, type ObjectId } from './diagnosis.ts';
 import { withoutProgramText } from './redaction.ts';
 
@@ -75,7 +74,7 @@ export class ObjectGraph {
       hasRead: (kind, from) => this.#covers(kind, from),
       servedKinds: () => options.servedKinds?.(),
     };
-    this.#byScope = groupBy(objects, scopeOf);
+    this.#byScope = Map.groupBy(objects, scopeOf);
   }
 
   /** Returns a copy in which one object is replaced, added or removed. */
@@ -167,7 +166,7 @@ export class ObjectGraph {
     by: keyof typeof indexKeys,
   ): Map<string | undefined, T[]> {
     const name = `${this.#scope(kind, from)} ${by}`;
-    if (!this.#indexes.has(name)) this.#indexes.set(name, groupBy(this.list(kind, from), indexKeys[by]));
+    if (!this.#indexes.has(name)) this.#indexes.set(name, Map.groupBy(this.list(kind, from), indexKeys[by]));
     return this.#indexes.get(name) as Map<string | undefined, T[]>;
   }
 

@@ -7,7 +7,6 @@ import type { Health } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { Remedies, workloadOf } from './causes/remedies.ts';
 import { tracerOf } from './causes/trace.ts';
 import { conclude, withMeasuredFailure } from './conclusion.ts';
@@ -52,7 +51,9 @@ export async function readOrigins(
       }),
     );
   };
-  await Promise.all([...groupBy(examinedProblems(problems), ({ object }) => object.namespace!)].map(examine));
+  await Promise.all(
+    [...Map.groupBy(examinedProblems(problems), ({ object }) => object.namespace!)].map(examine),
+  );
   return origins;
 }
 
@@ -102,7 +103,7 @@ async function originOf(id: ObjectId, investigation: Investigation): Promise<Ori
 /** Pure. */
 export function mergedByOrigin(problems: readonly Problem[], origins: Origins): Problem[] {
   const foundFor = ({ object }: Problem): Origin | undefined => origins.get(idKey(object));
-  const groups = groupBy(problems, (problem) => idKey((foundFor(problem) ?? problem).origin));
+  const groups = Map.groupBy(problems, (problem) => idKey((foundFor(problem) ?? problem).origin));
   return [...groups.values()].map((group) => {
     const main =
       group.find((each) => idKey(foundFor(each)?.root ?? each.object) === idKey(each.object)) ?? group[0]!;

@@ -38,7 +38,6 @@ import { type Health, isProblem, worstFirst } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { type ApiResource, Discovery } from '../objects/discovery.ts';
 import { readControllersStatus } from '../objects/health-reader.ts';
 import { returnsToEarlierState } from './advice-guard.ts';
@@ -111,7 +110,7 @@ export function findProblems(
   const unhealthy = all
     .filter((object) => isListed(object, graph, nowMs))
     .sort((left, right) => worstFirst(healthOf(left), healthOf(right)));
-  return [...groupBy(unhealthy, rootOf)].map(([root, members]): Problem => {
+  return [...Map.groupBy(unhealthy, rootOf)].map(([root, members]): Problem => {
     const { cause, context } = trace(root);
     const { reason, message, fix, isSymptom } = cause!;
     const isSuspected = members.some((each) => trace(each).isSuspected);
@@ -212,7 +211,7 @@ export function customKinds(served: readonly ApiResource[], namespace: string | 
     ({ group, verbs, namespaced }) =>
       !builtinGroups.has(group) && verbs.includes('watch') && (namespaced || namespace === undefined),
   );
-  return [...groupBy(custom, ({ plural, group }) => `${plural}.${group}`).values()].map(
+  return [...Map.groupBy(custom, ({ plural, group }) => `${plural}.${group}`).values()].map(
     ([preferred]) => preferred!,
   );
 }

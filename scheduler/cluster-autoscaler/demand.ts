@@ -3,7 +3,6 @@
  * types that can run each group.
  */
 import { hostnameLabel } from '../../api/kinds/names.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { feasibleSlots } from '../core/schedule.ts';
 import { classKeyOf } from '../core/snapshot/class-key.ts';
 import type { NodeFacts } from '../core/snapshot/node-facts.ts';
@@ -133,7 +132,7 @@ function demandsOf(
   const spread = relations.spread.find(({ isHard, topologyKey }) => isHard && topologyKey !== hostnameLabel);
   const key = gang?.topologyKey ?? spread?.topologyKey;
   if (key === undefined) return [demand];
-  const domains = groupBy(takers, (kind) => supplies[kind]?.machine.labels[key] ?? '');
+  const domains = Map.groupBy(takers, (kind) => supplies[kind]?.machine.labels[key] ?? '');
   const options = [...domains.values()].map((own) => ({ ...demand, kinds: own }));
   if (gang?.topologyKey === undefined)
     return options.map((one) => ({ ...one, count: Math.ceil(tasks.length / domains.size) }));

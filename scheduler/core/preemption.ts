@@ -19,7 +19,6 @@
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { chooseDevices, type DeviceShares, gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { hostPortsConflict } from '../../api/kinds/tasks/task-request.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import { type Budgets, BudgetUse } from './budgets.ts';
 import type { DomainFilter } from './domain-filter.ts';
 import type { Gangs } from './gangs.ts';
@@ -175,7 +174,7 @@ function withGangs(
   const all = new Map(victims.map((victim) => [victim.uid, victim]));
   const leaving = victims.flatMap(({ gang, ending }) => (gang && !ending ? gang : []));
   const limit = victimLimit(task);
-  for (const members of groupBy(leaving, (gang) => gang.key).values()) {
+  for (const members of Map.groupBy(leaving, (gang) => gang.key).values()) {
     if (!gangs.breaksWithout(members)) continue;
     // A member that the task may not preempt stays. It must not protect the others, whose priority is low.
     for (const member of residents.ofGang(members[0]!.key))

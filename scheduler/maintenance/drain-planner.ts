@@ -15,7 +15,6 @@ import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import { groupBy } from '../../lib/group-by.ts';
 import type { ClusterObjects } from '../cluster-objects.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { Limit } from '../core/budgets.ts';
@@ -73,7 +72,7 @@ export class DrainPlanner {
     const moves = this.#cluster.tasks.flatMap(
       (task) => this.#moveOf(task, jobs.get(`${task.metadata.namespace}/${task.spec.job}`)) ?? [],
     );
-    this.#moves = groupBy(moves, ({ task }) => task.spec.nodeName);
+    this.#moves = Map.groupBy(moves, ({ task }) => task.spec.nodeName);
     this.#unscheduled = tasks
       .filter(({ spec, status }) => !spec.nodeName && status.phase === 'Pending' && !status.pending)
       .filter(({ spec }) => spec.schedulerName === defaultScheduler && !spec.schedulingGates?.length)
@@ -117,7 +116,7 @@ export class DrainPlanner {
   /** Sorts the nodes so that those whose disruption budgets have the most pending evictions are drained first. */
   #inOrder({ candidates }: DrainRequest): string[] {
     const nodes = candidates.map((name) => ({ name, budgets: budgetsOf(this.#movesFrom(name)) }));
-    const ahead = groupBy(
+    const ahead = Map.groupBy(
       nodes.flatMap(({ budgets }) => budgets),
       ({ name }) => name,
     );
@@ -149,7 +148,7 @@ export class DrainPlanner {
   }
 
   #exceededBudget(moves: readonly Move[], atOnce = moves.length): string | undefined {
-    for (const [name, uses] of groupBy(budgetsOf(moves), (budget) => budget.name)) {
+    for (const [name, uses] of Map.groupBy(budgetsOf(moves), (budget) => budget.name)) {
       const left = Math.max(0, uses[0]!.allowed - (this.#used.get(name) ?? 0));
       const needed = Math.min(atOnce, uses.length);
       if (left < needed)

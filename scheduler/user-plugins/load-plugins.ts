@@ -59,7 +59,7 @@ async function bundled(file: string): Promise<string> {
     write: false,
     format: 'cjs',
     platform: 'neutral',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'silent',
   });
   return outputFiles[0]?.text ?? '';

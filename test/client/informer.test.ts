@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -176,7 +176,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     await synced();
     let writes = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
         for (const action of steps) {
           if (action.type === 'put') {
             const exists = await client

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap, Lease } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -234,7 +234,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     await until(clock, () => candidates.every(({ election }) => election.leaderIdentity));
     let most = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 20 }), async (steps) => {
         for (const action of steps) {
           const candidate = candidates['who' in action ? action.who : 0]!;
           if (action.type === 'freeze') candidate.process.frozen = true;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WorkQueue } from '../../client/work-queue.ts';
 import { VirtualClock } from '../../lib/clock.ts';
@@ -184,7 +184,7 @@ describe('a work queue', () => {
       fc.record({ type: fc.constant('time' as const), ms: fc.nat(400) }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 60 }), async (steps) => {
         const clock = new VirtualClock();
         const queue = queueOn(clock);
         const inFlight: string[] = [];

@@ -26,7 +26,7 @@ const faults: Record<string, () => unknown> = {
   },
   block: () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0),
   memory: () => {
-    for (const kept: number[][] = []; ; ) kept.push(new Array(100_000).fill(0.5));
+    for (const kept: number[][] = []; ;) kept.push(new Array(100_000).fill(0.5));
   },
   reject: () => void sleep(systemClock, 5).then(() => Promise.reject(new Error('a bug'))),
 };

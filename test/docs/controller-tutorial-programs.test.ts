@@ -34,7 +34,7 @@ import { tutorial, tutorialFiles, writeTutorialFiles } from './controller-projec
 const cwd = join(root, 'docs/examples/crontab');
 
 it("the tutorial's test passes", async () => {
-  const args = ['--import', 'tsx', '--test', '--test-reporter=tap', 'crontab-controller.test.ts'];
+  const args = ['--test', '--test-reporter=tap', 'crontab-controller.test.ts'];
   const { stdout } = await execa(process.execPath, args, { cwd });
   expect(stdout).toContain('ok 1 - a CronTab gets a job');
 });
@@ -66,7 +66,7 @@ it("the image's one file runs with only the Role, cleans up after it was killed,
   onTestFinished(() => client.close());
   const namespace = 'team';
   await client.create(Namespace, { metadata: { name: namespace } });
-  const printed = await execa(process.execPath, ['--import', 'tsx', 'print-crd.ts'], { cwd });
+  const printed = await execa(process.execPath, ['print-crd.ts'], { cwd });
   await client.create(CustomResourceDefinition, JSON.parse(printed.stdout) as CustomResourceDefinition);
   await expect.poll(() => client.list(CronTab), patience).toMatchObject({ items: [] });
   for (const document of parseAllDocuments(tutorialFiles.get('deploy.yaml')!))

@@ -6,11 +6,7 @@ import { root } from '../structure/source-tree.ts';
 
 it('launches five tasks on two offers, prints each status, and exits', async () => {
   const master = await FakeMaster.start();
-  const program = execa(
-    process.execPath,
-    ['--import', 'tsx', 'docs/examples/first-framework.ts', master.url],
-    { cwd: root },
-  );
+  const program = execa(process.execPath, ['docs/examples/first-framework.ts', master.url], { cwd: root });
   await master.next('SUBSCRIBE');
   const launched: string[] = [];
   for (const cpus of [0.35, 4]) {

@@ -19,7 +19,7 @@ export interface Step {
 const pages = ['tutorial', 'tutorial-deploy'].map((name) => `docs/getting-started/${name}.md`);
 
 export const exampleRepository = 'https://git.example.com/you/shop.git';
-export const tutorialImages = ['node:22-slim', 'postgres:16'];
+export const tutorialImages = ['node:26-slim', 'postgres:16'];
 export const sharedSection = 'On a shared cluster';
 
 /** Returns the steps of both pages, after replacing each key of `replacements` in them with its value. */

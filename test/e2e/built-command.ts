@@ -8,9 +8,6 @@ type Command = [string, ...string[]];
 const root = resolve(import.meta.dirname, '../..');
 const tree = join(root, '.release-tree');
 
-/** Node.js 20 otherwise spends 60 ms parsing its bundled CAs, even if a connection trusts only the cluster's CA. */
-const skipBundledCas = '--use-openssl-ca';
-
 let isBuilt = false;
 
 /**
@@ -20,7 +17,7 @@ let isBuilt = false;
 export function checkoutCommand(...args: string[]): Command {
   if (!isBuilt) execFileSync(join(root, 'gantry'), ['version', '--client']);
   isBuilt = true;
-  return [process.execPath, skipBundledCas, join(root, 'dist/cli/main.js'), ...args];
+  return [process.execPath, join(root, 'dist/cli/main.js'), ...args];
 }
 
 /** Returns the directory of the up-to-date release, or undefined if test/install-tools.sh has not created it. */

@@ -97,7 +97,7 @@ beforeAll(async () => {
   await client.apply(job('spread', spec, { ...sleeper, ...onePerNode('spread') }));
 
   const program = join(import.meta.dirname, 'steady-writer.ts');
-  const writer = client.start(process.execPath, '--import', 'tsx', program, kubeconfig);
+  const writer = client.start(process.execPath, program, kubeconfig);
   createInterface({ input: writer.stdout }).on('line', (name) => acknowledged.push(name));
   // The writer ends with its machine.
   writer.catch(() => undefined);

@@ -83,7 +83,7 @@ it("a bridge keeps its MAC address when a node is added, and is removed although
       await step(bridge);
       execSync('ip -json link', { stdio: 'inherit' });
     }`;
-  const node = [process.execPath, '--import', 'tsx', '--input-type=module', '--eval', script];
+  const node = [process.execPath, '--input-type=module', '--eval', script];
   const { stdout } = await execa('unshare', ['--net', ...node], { lines: true });
   const [first, ...later] = stdout.map((line) => {
     const links: { ifname: string; address: string }[] = JSON.parse(line);

@@ -1,7 +1,7 @@
 // @module-tag release
 /**
- * The built control plane under each major version of Node.js, whose HTTP, TLS and stream code differs between
- * versions: seeded traffic, upgrades of a chart with large objects by the real Helm, and connections to etcd.
+ * The built control plane under each version of Node.js on which it must start (design 0148). Their HTTP, TLS and
+ * stream code differs, so the tests use seeded traffic, upgrades of a large chart by the real Helm, and etcd.
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

@@ -12,6 +12,8 @@ import { writeTutorialFiles } from '../docs/controller-project.ts';
 import { codeBlocksIn } from '../docs/manual.ts';
 import { eventually } from '../kit/eventually.ts';
 import { offlineUnlessIsolated, withRegistries } from '../kit/isolated-network.ts';
+import { hasNode20, node20 } from '../kit/older-nodejs.ts';
+import { needs } from '../kit/prerequisites.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 import { LocalCluster, startTimeout } from './local-cluster.ts';
 
@@ -143,7 +145,7 @@ describe('a project with the tarball as a dependency, created by tsc --init', ()
 
   beforeAll(async () => {
     writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'settings', type: 'module' }));
-    await npm(project, 'install', archive, '@types/node@20');
+    await npm(project, 'install', archive, '@types/node@26');
     await execa(compiler, ['--init'], { cwd: project });
     writeFileSync(join(project, 'settings-controller.ts'), source);
   });
@@ -167,6 +169,15 @@ describe('a project with the tarball as a dependency, created by tsc --init', ()
     const flags = ['--types', 'node', '--skipLibCheck', 'false', '--outDir', 'built'];
     await execa(compiler, flags, { cwd: project });
   });
+
+  it(
+    'passes its test under Node.js 20, on which controllers for earlier releases run',
+    needs(hasNode20),
+    async () => {
+      const { stdout } = await execa(node20, ['built/controller-test.js'], { cwd: project });
+      expect(stdout).toBe("[ 'web-settings' ]");
+    },
+  );
 
   it('tests the controller in process with gantry/testing', async () => {
     const { stdout } = await execa('node', ['built/controller-test.js'], { cwd: project });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { execaSync } from 'execa';
 import { buildCommit } from '../../bench/kit/commit-build.ts';
 import { withRegistries } from '../kit/isolated-network.ts';
+import { node20 } from '../kit/older-nodejs.ts';
 import type { Prerequisite } from '../kit/prerequisites.ts';
 
 const commit = 'b440ec2288d52457f7bb827ece43cf5a5a1ba554';
@@ -15,9 +16,9 @@ export const hasHistory: Prerequisite = {
   isOptional: true,
 };
 
-/** Returns the command line of the `gantry` of 0.1.0. */
+/** Returns the command line of the `gantry` of 0.1.0, which needs `hasNode20`. */
 export async function previousRelease(): Promise<string[]> {
-  return [process.execPath, join(await buildCommit(commit), 'dist/cli/main.js')];
+  return [node20, join(await buildCommit(commit), 'dist/cli/main.js')];
 }
 
 /** Returns the directory with the files of 0.2.0, the first release with an archive. It has the engines that it pins. */

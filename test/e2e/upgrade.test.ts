@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { replicatedAnnotation } from '../../api/kinds/images/registry-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { eventually } from '../kit/eventually.ts';
+import { hasNode20 } from '../kit/older-nodejs.ts';
 import { needs } from '../kit/prerequisites.ts';
 import type { SeparateMachine } from '../kit/world/separate-machine.ts';
 import { separateMachines } from '../kit/world/world.ts';
@@ -28,7 +29,8 @@ beforeAll(async () => {
   ({ up1: server, up2: node } = made.machines);
   remove = made.remove;
   // release/upgrade.test.ts covers builds with engines.
-  server.command = node.command = hasHistory.isMet ? await previousRelease() : checkoutCommand();
+  server.command = node.command =
+    hasHistory.isMet && hasNode20.isMet ? await previousRelease() : checkoutCommand();
   const { stdout } = await server.run('server', '--node-name', 'up1');
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
   await node.run('join', server.address, '--token', token, '--node-name', 'up2');
@@ -50,57 +52,61 @@ const versions = async (): Promise<string[]> => {
   return stdout.split(' ').map((version) => version.replace(/.*\+/, ''));
 };
 
-it('an upgrade moves all machines to the new build while tasks keep running', needs(hasHistory), async () => {
-  const container = { name: 'main', command: ['sh', '-c', 'echo $$; sleep 1000'] };
-  await server.apply({
-    apiVersion: 'gantry.dev/v1',
-    kind: 'Job',
-    metadata: { name: 'everywhere' },
-    spec: {
-      type: 'PerNode',
-      template: { spec: { terminationGracePeriodSeconds: 1, containers: [container] } },
-    },
-  });
-  const tasks = async (): Promise<string> => (await server.gantry('get', 'tasks', '-o', 'json')).stdout;
-  const pids = async (): Promise<number[]> =>
-    [...(await tasks()).matchAll(/"pid": (\d+)/g)].map(([, pid]) => Number(pid));
-  const before = await pids();
-  expect(before).toHaveLength(2);
-  expect((await server.run('upgrade', '--dry-run')).stdout).toMatch(/2 machines would get .* \(dry run\)$/);
-  expect(await versions()).not.toContain(current);
-  const registry = await registryOf(server);
-  const digest = await registry.push('old:1');
-  const supervisors = [server.supervisor, node.supervisor];
-  const { stdout, stderr } = await server.run('upgrade', '--to', root);
-  expect(stderr).not.toContain('cannot check');
-  expect(stdout).toMatch(/ \(0\.2\.0\)\n[\s\S]*up1 runs .*\nup2 runs .*\nall machines run/);
-  expect(await versions()).toEqual([current, current]);
-  expect((await server.gantry('version')).stdout).toContain(`.${current} (commit `);
-  expect(await pids()).toEqual(before);
-  // The stored image opens whole, also from the copy that the new release makes on the other node.
-  expect(await registry.pull('old:1')).toBe(digest);
-  await eventually('the image has a second copy', async () =>
-    (await server.kubectl('get', 'pvc/image-registry', '-n', 'kube-system', '-o', 'json')).includes(
-      `"${replicatedAnnotation}": "true"`,
-    ),
-  );
-  await server.kubectl('scale', 'gj/image-registry', '-n', 'kube-system', '--replicas=0');
-  await server.kubectl(
-    'wait',
-    'tasks',
-    '-n',
-    'kube-system',
-    '-l',
-    `${jobNameLabel}=image-registry`,
-    '--for=delete',
-    '--timeout=180s',
-  );
-  expect(await registry.pull('old:1')).toBe(digest);
-  for (const [at, machine] of [server, node].entries()) {
-    expect(machine.supervisor).not.toBe(supervisors[at]);
-    expect(readFileSync(`/proc/${machine.supervisor}/cmdline`, 'utf8')).toContain(`${current}/dist`);
-  }
-});
+it(
+  'an upgrade moves all machines to the new build while tasks keep running',
+  needs(hasHistory, hasNode20),
+  async () => {
+    const container = { name: 'main', command: ['sh', '-c', 'echo $$; sleep 1000'] };
+    await server.apply({
+      apiVersion: 'gantry.dev/v1',
+      kind: 'Job',
+      metadata: { name: 'everywhere' },
+      spec: {
+        type: 'PerNode',
+        template: { spec: { terminationGracePeriodSeconds: 1, containers: [container] } },
+      },
+    });
+    const tasks = async (): Promise<string> => (await server.gantry('get', 'tasks', '-o', 'json')).stdout;
+    const pids = async (): Promise<number[]> =>
+      [...(await tasks()).matchAll(/"pid": (\d+)/g)].map(([, pid]) => Number(pid));
+    const before = await pids();
+    expect(before).toHaveLength(2);
+    expect((await server.run('upgrade', '--dry-run')).stdout).toMatch(/2 machines would get .* \(dry run\)$/);
+    expect(await versions()).not.toContain(current);
+    const registry = await registryOf(server);
+    const digest = await registry.push('old:1');
+    const supervisors = [server.supervisor, node.supervisor];
+    const { stdout, stderr } = await server.run('upgrade', '--to', root);
+    expect(stderr).not.toContain('cannot check');
+    expect(stdout).toMatch(/ \(0\.2\.0\)\n[\s\S]*up1 runs .*\nup2 runs .*\nall machines run/);
+    expect(await versions()).toEqual([current, current]);
+    expect((await server.gantry('version')).stdout).toContain(`.${current} (commit `);
+    expect(await pids()).toEqual(before);
+    // The stored image opens whole, also from the copy that the new release makes on the other node.
+    expect(await registry.pull('old:1')).toBe(digest);
+    await eventually('the image has a second copy', async () =>
+      (await server.kubectl('get', 'pvc/image-registry', '-n', 'kube-system', '-o', 'json')).includes(
+        `"${replicatedAnnotation}": "true"`,
+      ),
+    );
+    await server.kubectl('scale', 'gj/image-registry', '-n', 'kube-system', '--replicas=0');
+    await server.kubectl(
+      'wait',
+      'tasks',
+      '-n',
+      'kube-system',
+      '-l',
+      `${jobNameLabel}=image-registry`,
+      '--for=delete',
+      '--timeout=180s',
+    );
+    expect(await registry.pull('old:1')).toBe(digest);
+    for (const [at, machine] of [server, node].entries()) {
+      expect(machine.supervisor).not.toBe(supervisors[at]);
+      expect(readFileSync(`/proc/${machine.supervisor}/cmdline`, 'utf8')).toContain(`${current}/dist`);
+    }
+  },
+);
 
 it('a build that lacks a field of a stored object is refused', { tags: ['release'] }, async () => {
   const older = copyBuildAs('ddddddd', scratch);

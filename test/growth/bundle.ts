@@ -96,7 +96,7 @@ export async function bundleWorker(outfile: string): Promise<void> {
     write: false,
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     // A counter inside an optional chain would end the chain.
     supported: { 'optional-chain': false },
     mainFields: ['module', 'main'],

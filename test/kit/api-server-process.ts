@@ -18,7 +18,7 @@ import { adminAgent, send, type TestAuthority, testAuthority } from './test-auth
 const root = new URL('../../', import.meta.url).pathname;
 
 /** The flags for Node.js that `report()` needs. */
-export const monitorFlags = ['--import', 'tsx', '--import', join(root, 'test/kit/event-loop-monitor.ts')];
+export const monitorFlags = ['--import', join(root, 'test/kit/event-loop-monitor.ts')];
 
 export interface ProcessResponse {
   status: number;

@@ -89,7 +89,7 @@ export class FaultProxy {
       socket.on('error', end).on('close', end);
     }
     near.on('data', (data) => far.write(data));
-    far.on('data', (data) => this.#answer(near, data));
+    far.on('data', (data: Buffer) => this.#answer(near, data));
   }
 
   #answer(near: Socket, data: Buffer): void {

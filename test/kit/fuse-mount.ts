@@ -23,7 +23,7 @@ export function mountFuse(
   const stdio = ['ignore', 'ignore', 'ignore', device] as ['ignore', 'ignore', 'ignore', number];
   const options = 'fd=3,rootmode=40000,user_id=0,group_id=0,allow_other';
   execFileSync('mount', ['-i', '-c', '-t', 'fuse', '-o', options, 'test', path], { stdio });
-  const server = spawn(process.execPath, ['--import', 'tsx', join(import.meta.dirname, 'fuse-server.ts')], {
+  const server = spawn(process.execPath, [join(import.meta.dirname, 'fuse-server.ts')], {
     stdio,
   });
   closeSync(device);

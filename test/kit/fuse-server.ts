@@ -26,7 +26,7 @@ const replies = new Map<number, Buffer | number>([
   [lookup, noSuchFile],
 ]);
 
-for (const request = Buffer.alloc(1 << 17); readSync(device, request) > 0; ) {
+for (const request = Buffer.alloc(1 << 17); readSync(device, request) > 0;) {
   const operation = request.readUInt32LE(4);
   if (operation === forget || operation === interrupt) continue;
   const reply = replies.get(operation) ?? notImplemented;

@@ -62,6 +62,6 @@ test('a heap with many live objects is collected only once, and a large one neve
 
 test('the collector does not keep a process alive', async () => {
   const script = "import { collectWhenIdle } from './lib/idle-collector.ts'; collectWhenIdle();";
-  const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '--eval', script];
+  const args = ['--expose-gc', '--input-type=module', '--eval', script];
   expect((await execa(process.execPath, args, { timeout: 60_000 })).exitCode).toBe(0);
 });

@@ -50,7 +50,7 @@ describe.each([{ mayPrompt: false }, { mayPrompt: true }])('with %j', (mode) => 
 
   it('what a successful program leaves behind survives', needs(linux), async () => {
     const { child, pid, abort, stoppedBy } = await start('sleep 600 & echo $!', { ...mode, graceMs: 0 });
-    await eventually('the program exits', async () => child.exitCode === 0);
+    await eventually('the program exits', async () => child.nodeChildProcess.exitCode === 0);
     abort();
     expect([(await child).exitCode, stoppedBy(), isAlive(pid)]).toEqual([0, undefined, true]);
   });

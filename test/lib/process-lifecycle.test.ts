@@ -6,7 +6,7 @@ it('a process that fails to start prints the error and exits, even with timers p
     import { runProcess } from './lib/process-lifecycle.ts';
     setInterval(() => {}, 1000);
     runProcess(async () => { throw new Error('no such file'); });`;
-  const args = ['--import', 'tsx', '--input-type=module', '--eval', main];
+  const args = ['--input-type=module', '--eval', main];
   const { exitCode, stderr } = await execa(process.execPath, args, { reject: false, timeout: 30_000 });
   expect({ exitCode, stderr }).toEqual({ exitCode: 1, stderr: 'no such file' });
 });

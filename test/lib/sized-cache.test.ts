@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SizedCache } from '../../lib/sized-cache.ts';
 
-test('a SizedCache stays within its size, and never returns a replaced or deleted value', () => {
+test('a SizedCache stays within its size, and never returns a replaced or deleted value', async () => {
   const step = fc.record({ key: fc.nat(9), size: fc.option(fc.integer({ min: 1, max: 60 })) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 50, size: 'max' }), (steps) => {
       const map = new SizedCache<number, { size: number }>(100);
       const latest = new Map<number, { size: number } | undefined>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import { frameworkName, taskName } from '../../mesos/object-names.ts';
@@ -18,9 +18,9 @@ describe('names of frameworks and their tasks', () => {
     expect(taskName('crawler', 'crawler.web-1.7f')).toMatch(/^crawler-web-1-7f-[0-9a-f]{8}$/);
   });
 
-  it('are valid DNS labels and differ for different task IDs', () => {
+  it('are valid DNS labels and differ for different task IDs', async () => {
     const id = fc.string({ minLength: 1, maxLength: 100, unit: 'grapheme' });
-    fc.assert(
+    await fc.assert(
       fc.property(id, id, fc.string(), (one, other, framework) => {
         const [first, second] = [one, other].map((taskId) => taskName(frameworkName(framework), taskId));
         expect(dnsLabelError(first!)).toBeUndefined();

@@ -1,5 +1,5 @@
 /** Tests that gangs are placed all-or-nothing at all times, even with competing schedulers. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { VirtualClock } from '../../lib/clock.ts';
@@ -134,8 +134,8 @@ const gangsAndSteps = [
 ] as const;
 
 describe('for all gangs and all orders of events', () => {
-  it('a decision that places a gang member never leaves the gang below its minimum', () => {
-    fc.assert(
+  it('a decision that places a gang member never leaves the gang below its minimum', async () => {
+    await fc.assert(
       fc.property(...gangsAndSteps, (gangs, steps) => {
         const play = new Play(gangs, false);
         for (const step of steps) play.take(step);
@@ -146,8 +146,8 @@ describe('for all gangs and all orders of events', () => {
     );
   });
 
-  it('a gang is never left below its minimum with preemption enabled', () => {
-    fc.assert(
+  it('a gang is never left below its minimum with preemption enabled', async () => {
+    await fc.assert(
       fc.property(...gangsAndSteps, (gangs, steps) => {
         const play = new Play(gangs, true);
         for (const step of steps) play.take(step);
@@ -159,7 +159,7 @@ describe('for all gangs and all orders of events', () => {
 
   it('gangs that each fit alone are all placed eventually, one after another', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(anyGang, { minLength: 2, maxLength: 5 }), async (gangs) => {
+      fc.property(fc.array(anyGang, { minLength: 2, maxLength: 5 }), async (gangs) => {
         const fitting = gangs.map((gang) => ({ ...gang, cpu: '1', minMember: gang.size }));
         const play = new Play(fitting, false);
         for (let task = 0; task < play.tasks.length; task++) play.take({ do: 'add', task });

@@ -3,7 +3,7 @@
  * Checks that no task stays pending needlessly: after any sequence of events, a freshly started scheduler
  * finds nothing to do.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
@@ -92,8 +92,8 @@ class Cluster {
   }
 }
 
-it('after any sequence of events, a new scheduler finds nothing to place or preempt', () => {
-  fc.assert(
+it('after any sequence of events, a new scheduler finds nothing to place or preempt', async () => {
+  await fc.assert(
     fc.property(fc.array(anyStep, { minLength: 10, maxLength: 40 }), (steps) => {
       const cluster = new Cluster();
       for (const at of [0, 1, 2]) cluster.setNode(at, '4');

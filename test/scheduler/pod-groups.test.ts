@@ -1,6 +1,6 @@
 /** Tests how the scheduler's core places, preempts and explains gangs that come from PodGroups. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { NodePool, type Task } from '../../api/kinds/resources.ts';
 import { coscheduling, podGroupSupport, volcano } from '../../api/kinds/scheduling/pod-groups.ts';
@@ -140,10 +140,10 @@ describe('members of different sizes', () => {
     expect(cluster.remove('g-ps').add('g-ps2', 3, { role: 'ps' }).running()).toEqual(['g-a', 'g-ps2']);
   });
 
-  it('never leave a gang below its minimum, and every gang that fits alone gets its turn', () => {
+  it('never leave a gang below its minimum, and every gang that fits alone gets its turn', async () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 1, maxLength: 3 });
     const gang = fc.record({ sizes, priority: fc.constantFrom(0, 10) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(gang, { minLength: 2, maxLength: 5 }), (gangs) => {
         const cluster = new Cluster(3, 3, 4);
         for (const [at, { sizes }] of gangs.entries()) cluster.group(`g${at}`, { minMember: sizes.length });

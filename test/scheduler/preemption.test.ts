@@ -1,5 +1,5 @@
 /** Tests the choice of preemption victims. The cases adapted from kube-scheduler are in peers/. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { VirtualClock } from '../../lib/clock.ts';
@@ -143,7 +143,7 @@ describe('preemption', () => {
     expect(cluster.decide(gpus(700)).node).toBe('n1');
   });
 
-  it('chooses a sufficient and minimal set of victims for GPUs', () => {
+  it('chooses a sufficient and minimal set of victims for GPUs', async () => {
     const anyRun = fc.record({
       milli: fc.constantFrom(200, 300, 500, 1000, 2000),
       priority: fc.constantFrom(0, 50, 200_000),
@@ -171,7 +171,7 @@ describe('preemption', () => {
         }
       },
     );
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
   const blue = { labels: { color: 'blue' } };
@@ -252,7 +252,7 @@ describe('preemption', () => {
     ]);
   });
 
-  it('finds the same candidates from its cache as from a fresh search, and their victims free enough capacity', () => {
+  it('finds the same candidates from its cache as from a fresh search, and their victims free enough capacity', async () => {
     const anyRun = fc.record({
       name: fc.nat(20),
       node: fc.nat(4),
@@ -262,7 +262,7 @@ describe('preemption', () => {
       words: fc.constantFrom({}, blue, { ...blue, ...apart }),
     });
     const anyTask = fc.constantFrom({}, blue, { ...blue, ...apart }, { ...blue, ...spreadOut });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyRun, { minLength: 10, maxLength: 60 }), anyTask, (runs, asked) => {
         const cluster = new CoreCluster(
           Object.fromEntries([0, 1, 2, 3, 4].map((name) => [`n${name}`, full])),

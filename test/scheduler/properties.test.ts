@@ -1,6 +1,6 @@
 // @module-tag ci
 /** Tests the scheduler's invariants on random clusters and sequences of events. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bandOf } from '../../api/kinds/scheduling/priority-bands.ts';
 import { VirtualClock } from '../../lib/clock.ts';
@@ -128,18 +128,18 @@ function overcommitted({ snapshot }: ClusterState): string[] {
   return found;
 }
 
-const holds = (numRuns: number, property: (scenario: Scenario) => void): void =>
+const holds = (numRuns: number, property: (scenario: Scenario) => void): Promise<void> =>
   fc.assert(fc.property(anyScenario, property), { numRuns });
 
 describe('scheduler invariants', () => {
-  it('no node is ever overcommitted', () => {
-    holds(200, (scenario) => {
+  it('no node is ever overcommitted', async () => {
+    await holds(200, (scenario) => {
       new Play(scenario, ({ state }) => expect(overcommitted(state)).toEqual([]));
     });
   });
 
-  it('with preemption, tasks never overcommit a node, not counting capacity held for preemptors', () => {
-    holds(150, (scenario) => {
+  it('with preemption, tasks never overcommit a node, not counting capacity held for preemptors', async () => {
+    await holds(150, (scenario) => {
       const check = ({ state }: Play): void => {
         const { snapshot, residents } = state;
         for (const resource of ['cpu', 'memory', 'pods']) {
@@ -155,8 +155,8 @@ describe('scheduler invariants', () => {
     });
   });
 
-  it('no task is scheduled while a task of higher priority is in the active queue', () => {
-    holds(150, (scenario) => {
+  it('no task is scheduled while a task of higher priority is in the active queue', async () => {
+    await holds(150, (scenario) => {
       new Play(scenario, ({ batch, queue, tasks }) => {
         const decided = [...(batch?.placed ?? []), ...(batch?.refused ?? [])];
         const least = Math.min(...decided.map(({ queued }) => queued.task.priority));
@@ -166,8 +166,8 @@ describe('scheduler invariants', () => {
     });
   });
 
-  it('victims have lower priority than the preemptor, and production never preempts production', () => {
-    holds(150, (scenario) => {
+  it('victims have lower priority than the preemptor, and production never preempts production', async () => {
+    await holds(150, (scenario) => {
       const { displacements } = new Play(scenario, () => {}, true);
       for (const { queued, preemption } of displacements) {
         for (const victim of preemption.victims) {
@@ -180,22 +180,22 @@ describe('scheduler invariants', () => {
     });
   });
 
-  it('with preemption, the same input gives the same decision hash', () => {
-    holds(60, (scenario) => {
+  it('with preemption, the same input gives the same decision hash', async () => {
+    await holds(60, (scenario) => {
       const [first, second] = [0, 1].map(() => new Play(scenario, () => {}, true));
       expect(first?.decider.hash.toString()).toBe(second?.decider.hash.toString());
     });
   });
 
-  it('the same input gives the same decision hash', () => {
-    holds(100, (scenario) => {
+  it('the same input gives the same decision hash', async () => {
+    await holds(100, (scenario) => {
       const [first, second] = [new Play(scenario), new Play(scenario)];
       expect(first.decider.hash.toString()).toBe(second.decider.hash.toString());
     });
   });
 
-  it('a parked task fits nowhere, so queueing hints miss no event that frees capacity', () => {
-    holds(100, (scenario) => {
+  it('a parked task fits nowhere, so queueing hints miss no event that frees capacity', async () => {
+    await holds(100, (scenario) => {
       new Play(scenario, (play) => {
         for (const task of play.tasks) {
           if (play.queue.placeOf(task.key) !== 'parked') continue;
@@ -205,7 +205,7 @@ describe('scheduler invariants', () => {
     });
   });
 
-  it('queueing hints miss no event for tasks with inter-task affinity or spread constraints', () => {
+  it('queueing hints miss no event for tasks with inter-task affinity or spread constraints', async () => {
     const related = fc.record({
       nodes: fc.array(anyNode, { minLength: 5, maxLength: 5 }),
       tasks: fc.array(anyRelatedTask, { minLength: 40, maxLength: 40 }),
@@ -217,14 +217,14 @@ describe('scheduler invariants', () => {
         expect(scheduleTask(play.profile, play.state.snapshot, task).node).toBeUndefined();
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(related, (scenario) => void new Play(scenario, check)),
       { numRuns: 100 },
     );
   });
 
-  it('all resource and port usage returns to zero after all tasks have terminated', () => {
-    holds(100, (scenario) => {
+  it('all resource and port usage returns to zero after all tasks have terminated', async () => {
+    await holds(100, (scenario) => {
       const ends = scenario.tasks.map((_, task): Step => ({ do: 'end', task }));
       const { snapshot } = new Play({ ...scenario, steps: [...scenario.steps, ...ends] }).state;
       for (const resource of ['cpu', 'memory', 'pods'])

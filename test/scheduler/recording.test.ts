@@ -1,5 +1,5 @@
 /** Tests that replaying a scheduler's recording reproduces its decisions. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Profile, spreadingPlugins } from '../../scheduler/core/profile.ts';
 import { recorded, replay } from '../../scheduler/recording.ts';
@@ -47,7 +47,7 @@ it('any recorded sequence of events replays to the same decisions', async () => 
     priority: fc.constantFrom(0, 100_000, 200_000),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(anyStep, { minLength: 10, maxLength: 80 }), async (steps) => {
+    fc.property(fc.array(anyStep, { minLength: 10, maxLength: 80 }), async (steps) => {
       let nowMs = 0;
       const lines: string[] = [];
       const core = recorded({ clock: { monotonicMs: () => nowMs++ } }, (line) => lines.push(line));

@@ -1,5 +1,5 @@
 /** Generators of tasks with inter-task affinity and spread constraints, for the property tests. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TestTaskOptions } from './core-cluster.ts';
 
 const app = (value: string) => ({ matchLabels: { app: value } });

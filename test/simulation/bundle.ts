@@ -45,9 +45,7 @@ export async function bundleSimulation(outfile: string, reverted?: RevertedFix):
         const file = relative(root, path);
         const faults = reverted?.edits.filter((edit) => edit.file === file) ?? [];
         const text = faults.reduce(withFault, readFileSync(path, 'utf8'));
-        const contents = (modelled[file] ?? []).reduce(withModel, text);
-        // The simulation runs on Node.js 20, where this form of a spread is several times faster (design 0092).
-        return { contents: contents.replace(/\{(?=\s+\.\.\.[\w(])/g, '{ ...null,'), loader: 'ts' };
+        return { contents: (modelled[file] ?? []).reduce(withModel, text), loader: 'ts' };
       });
     },
   };
@@ -56,7 +54,7 @@ export async function bundleSimulation(outfile: string, reverted?: RevertedFix):
     outfile,
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     mainFields: ['module', 'main'],
     define: { 'import.meta.url': '"file:///programs/main.js"', 'import.meta.dirname': '"/programs"' },
     external: ['etcd3', 'classic-level', '@grpc/grpc-js', 'esbuild'],

@@ -4,7 +4,6 @@ import { mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { groupBy } from '../../lib/group-by.ts';
 import { tool } from '../e2e/programs/installed.ts';
 import { needs } from '../kit/prerequisites.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
@@ -42,7 +41,7 @@ const shellcheck = (...args: string[]): Promise<string> =>
   ]);
 
 describe('scripts', needs(linters), () => {
-  it.each([...groupBy(filesIn(['catalog'], '.sh'), dirname)])(
+  it.each([...Map.groupBy(filesIn(['catalog'], '.sh'), dirname)])(
     'ShellCheck accepts %s',
     async (folder, files) => {
       // A task finds its template's files in /scripts.

@@ -32,8 +32,7 @@ describe(
       console.log((await import('node:fs')).readlinkSync('/proc/self/ns/net'));
       process.exit(3);`;
       const run = execa({ reject: false, env: { GANTRY_TEST_HOST_NETWORK: undefined } });
-      const { stdout, exitCode } =
-        await run`${process.execPath} --import tsx --input-type module -e ${script}`;
+      const { stdout, exitCode } = await run`${process.execPath} --input-type module -e ${script}`;
       expect(exitCode).toBe(3);
       expect(stdout).toMatch(/^net:\[\d+\]$/);
       expect(stdout).not.toBe(networkOf(process.pid));

@@ -4,8 +4,8 @@ import { isolationPrefix } from '../kit/isolated-network.ts';
 
 const name = 'isolated-forks';
 
-/** Starts the workers with the Node.js at `node`. Returns Vitest's default pool where no namespace can be created. */
-export function isolatedForks(node = process.execPath): PoolRunnerInitializer | 'forks' {
+/** Returns Vitest's default pool where no namespace can be created. */
+export function isolatedForks(): PoolRunnerInitializer | 'forks' {
   const prefix = isolationPrefix();
   if (!prefix) return 'forks';
   const [command, ...args] = prefix;
@@ -28,6 +28,6 @@ export function isolatedForks(node = process.execPath): PoolRunnerInitializer | 
   return {
     name,
     createPoolWorker: (options) =>
-      new IsolatedWorker({ ...options, execArgv: [...args, node, ...options.execArgv] }),
+      new IsolatedWorker({ ...options, execArgv: [...args, ownNode, ...options.execArgv] }),
   };
 }

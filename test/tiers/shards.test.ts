@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { readDurations } from './results.ts';
 import { plannedSeconds, planShards } from './shards.ts';
 
-it('puts every file into one shard, and keeps each shard within its time', () => {
-  fc.assert(
+it('puts every file into one shard, and keeps each shard within its time', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: plannedSeconds }), { maxLength: 60 }), (seconds) => {
       const durations = Object.fromEntries(seconds.map((each, index) => [`file-${index}`, each]));
       const shards = planShards(Object.keys(durations), durations);

@@ -33,15 +33,7 @@ export interface CelProgram {
 }
 
 type VariableType =
-  | 'dyn'
-  | 'optional<dyn>'
-  | 'Authorizer'
-  | 'string'
-  | 'int'
-  | 'double'
-  | 'bool'
-  | 'list'
-  | 'map';
+  'dyn' | 'optional<dyn>' | 'Authorizer' | 'string' | 'int' | 'double' | 'bool' | 'list' | 'map';
 
 export interface CelCompileOptions {
   /** The variables available to the expression, with their types. */

@@ -55,7 +55,7 @@ const steps: readonly [RegExp, (match: RegExpExecArray) => Step][] = [
 export function parseJsonPath(text: string): JsonPath | undefined {
   const path = /^\{(.*)\}$/s.exec(text)?.[1] ?? text;
   const parsed: Step[] = [];
-  for (let at = 0; at < path.length; ) {
+  for (let at = 0; at < path.length;) {
     const found = stepAt(path, at);
     if (!found) return undefined;
     parsed.push(found.step);

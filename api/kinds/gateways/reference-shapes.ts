@@ -1,7 +1,6 @@
 /** Schemas shared by the Gateway API kinds: host names, object references and route status. */
 
 import type { Static, TSchema } from 'typebox';
-import { groupBy } from '../../../lib/group-by.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import {
   closedObject,
@@ -219,7 +218,7 @@ export function parentCauses(parents: readonly ParentReference[] = []): Cause[] 
   const keyOf = ({ group: of, kind: what, namespace: space = '', name }: ParentReference): string =>
     [of, what, space, name].join('/');
   const partOf = ({ sectionName: section = '', port = 0 }: ParentReference): string => `${section}:${port}`;
-  for (const same of groupBy(parents, keyOf).values()) {
+  for (const same of Map.groupBy(parents, keyOf).values()) {
     const parts = new Set(same.map(partOf));
     if (same.length === 1 || (parts.size === same.length && !parts.has(':0'))) continue;
     const message = `sectionName or port must be ${parts.has(':0') ? 'specified' : 'unique'} when parentRefs includes 2 or more references to the same parent`;

@@ -1,6 +1,6 @@
 /** Looks up the other objects on which an object's health depends, such as the tasks behind a Service. */
 
-import { addToGroup, groupBy } from '../../../lib/group-by.ts';
+import { addToGroup } from '../../../lib/group-by.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { jobNameLabel } from '../jobs/job-labels.ts';
 import { annotatedWorkload } from '../pods/pod-owner.ts';
@@ -40,7 +40,7 @@ export class RelatedObjects {
   readonly #indexes = new Map<Resource<KubeObject>, Map<string, KubeObject[]>>();
 
   constructor(objects: Iterable<KubeObject>) {
-    this.#byKind = groupBy(objects, ({ kind }) => kind);
+    this.#byKind = Map.groupBy(objects, ({ kind }) => kind);
   }
 
   named<T extends KubeObject>(resource: Resource<T>, from: KubeObject, name: string): T | undefined {

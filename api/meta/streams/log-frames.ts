@@ -74,7 +74,7 @@ export async function* decodeFrames(chunks: AsyncIterable<Buffer>): AsyncGenerat
 
 /** Yields the frames that the bytes contain, and returns the bytes of an incomplete one. */
 function* wholeFrames(bytes: Buffer): Generator<LogFrame, Buffer> {
-  for (let rest = bytes; ; ) {
+  for (let rest = bytes; ;) {
     let at = rest.indexOf('\n') + 1;
     if (at === 0) return rest;
     const header: FrameHeader = JSON.parse(rest.toString('utf8', 0, at));

@@ -3,7 +3,6 @@
  * are for users, and the traits of each kind say what they grant. The others are for add-ons.
  */
 
-import { groupBy } from '../../../lib/group-by.ts';
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import { names } from '../../kinds/names.ts';
@@ -67,7 +66,7 @@ const grants: readonly Grant[] = [
 /** Returns the grants of the given roles, as one rule for each API group and set of verbs. */
 function rulesOf(roles: readonly DefaultRole[]): PolicyRule[] {
   const granted = grants.filter(({ role }) => roles.includes(role));
-  return [...groupBy(granted, ({ group, verbs }) => `${group} ${verbs}`).values()].map((alike) => ({
+  return [...Map.groupBy(granted, ({ group, verbs }) => `${group} ${verbs}`).values()].map((alike) => ({
     verbs: [...alike[0]!.verbs],
     apiGroups: [alike[0]!.group],
     resources: [...new Set(alike.map(({ resource }) => resource))].sort(),

@@ -10,11 +10,11 @@ import {
   createHash,
   createPrivateKey,
   createPublicKey,
-  type JsonWebKey,
   type KeyObject,
   randomUUID,
   sign,
   verify,
+  type webcrypto,
 } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../lib/clock.ts';
@@ -192,7 +192,7 @@ export class ServiceAccountTokens {
   }
 
   /** Returns every accepted public key, of this server and the others, as a JSON Web Key. */
-  publicJwks(): JsonWebKey[] {
+  publicJwks(): webcrypto.JsonWebKey[] {
     const keys = [...new Map([...this.#own.accepted, ...this.#others]).values()];
     return keys.map((key) => ({
       use: 'sig',

@@ -3,7 +3,6 @@
  * itself. Runs the plugins of plugins.ts for every write of every kind.
  */
 
-import { groupBy } from '../../../lib/group-by.ts';
 import { getOrCreate } from '../../../lib/maps.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -83,7 +82,7 @@ export function pluginsFor(kind: AnyKind, verb: AdmissionVerb, subresource = mai
     const plugins = admissionPlugins.filter(
       (plugin) => hasKind(plugin, kind) && hasVerb(plugin, verb) && hasSubresource(plugin, subresource),
     );
-    return groupBy(plugins, ({ stage = 'main' }) => stage);
+    return Map.groupBy(plugins, ({ stage = 'main' }) => stage);
   });
 }
 

@@ -4,7 +4,6 @@
  * has not happened, because volumes cannot shrink. If the claim has grown automatically beyond the size in a
  * manifest, applying that manifest gives a warning and keeps the larger size.
  */
-import { groupBy } from '../../../lib/group-by.ts';
 import { forbidden } from '../../kinds/causes.ts';
 import { claimNameOf } from '../../kinds/jobs/claim-names.ts';
 import { names } from '../../kinds/names.ts';
@@ -68,7 +67,7 @@ export function admitClaimTemplateSizes(call: Call, object: AnyObject, old: AnyO
   // Skip the controllers, which only copy the claim templates of an admitted StatefulSet to its Job.
   if (call.user.name === componentNames.controllers) return;
   const { path, prefix, templates } = templatesOf(call, object);
-  const before = groupBy(templatesOf(call, old).templates, ({ metadata }) => metadata.name);
+  const before = Map.groupBy(templatesOf(call, old).templates, ({ metadata }) => metadata.name);
   const causes = templates.flatMap((template, at) => {
     const previous = before.get(template.metadata.name)?.[0];
     const wanted = requestOf(template);

@@ -47,7 +47,7 @@ export function workIn(call: Call, object: AnyObject): QueuedWork[] {
 /** Returns the queue, its parent, and so on. The objects have no status, and callers must not change them. */
 export function lineageOf({ backend }: Call, name: string | undefined): Omit<Queue, 'status'>[] {
   const lineage: Omit<Queue, 'status'>[] = [];
-  for (let next = name; next !== undefined && lineage.length < maxQueueDepth; ) {
+  for (let next = name; next !== undefined && lineage.length < maxQueueDepth;) {
     const queue = backend.cache.kind(names.Queue).get(next)?.fact(withoutStatus);
     if (queue) lineage.push(queue);
     next = queue?.spec.parent;

@@ -37,7 +37,7 @@ export async function convertObjects(
   apiVersion: string,
 ): Promise<AnyObject[]> {
   const converted: AnyObject[] = [];
-  for (let start = 0; start < objects.length; ) {
+  for (let start = 0; start < objects.length;) {
     let [end, bytes] = [start, 0];
     while (end < objects.length && (end === start || bytes < maxBytes))
       bytes += JSON.stringify(objects[end++]).length;

@@ -1,6 +1,5 @@
 /** Applies the data guards (api/kinds/data-guards) to the plan of a restore. Pure, apart from changing its arguments. */
 
-import { groupBy } from '../../../lib/group-by.ts';
 import { getOrCreate } from '../../../lib/maps.ts';
 import type { Surroundings } from '../../kinds/data-guards/guard.ts';
 import { amendmentOf, protectionsOf, refusalOf, warningsOf } from '../../kinds/data-guards/table.ts';
@@ -29,7 +28,7 @@ function surroundingsIn(plan: RestorePlan): (object: KubeObject) => Surroundings
     list<T extends KubeObject>(resource: Resource<T>) {
       const id = kindId(resource);
       const byNamespace = getOrCreate(lists, id, () =>
-        groupBy(objectsOf(id), ({ metadata }) => metadata.namespace),
+        Map.groupBy(objectsOf(id), ({ metadata }) => metadata.namespace),
       );
       return (byNamespace.get(resource.namespaced ? namespace : undefined) ?? []) as T[];
     },

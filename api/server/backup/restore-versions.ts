@@ -5,7 +5,6 @@
  * Versions are written oldest first, so that the newest ones are retained if an object exceeds the limit on
  * stored versions.
  */
-import { groupBy } from '../../../lib/group-by.ts';
 import type { BackupEntry } from '../../meta/backup-file.ts';
 import type { Store } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
@@ -54,7 +53,7 @@ export async function putVersions(store: Store, versions: readonly BackupEntry[]
  * because their store revisions determine their order.
  */
 function* batchesOf(versions: readonly BackupEntry[]): Generator<BackupEntry[]> {
-  const byObject = groupBy(versions, (version) => version.key.slice(0, version.key.lastIndexOf('/')));
+  const byObject = Map.groupBy(versions, (version) => version.key.slice(0, version.key.lastIndexOf('/')));
   const histories = [...byObject.values()].map(inOrder);
   const longest = histories.reduce((most, { length }) => Math.max(most, length), 0);
   for (let left = longest; left > 0; left--) {

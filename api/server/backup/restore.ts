@@ -66,7 +66,7 @@ export async function storedNow(
 
 async function* entriesFrom(store: Store, first: ListResult): AsyncGenerator<KeyValue> {
   const { revision } = first;
-  for (let page = first; ; ) {
+  for (let page = first; ;) {
     for (const kv of page.items) if (!isTransient(kv)) yield kv;
     const last = page.items.at(-1);
     if (!page.more || !last) return;

@@ -11,7 +11,6 @@
  *   plan without evictions then binds the task.
  */
 
-import { groupBy } from '../../../lib/group-by.ts';
 import { names } from '../../kinds/names.ts';
 import { asApiError } from '../../meta/api-error.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
@@ -124,5 +123,5 @@ async function evictForEach(backend: BindBackend, { binds }: Plan, outcomes: Out
 }
 
 function groupedByNode(binds: readonly BindRequest[]): Map<string, BindRequest[]> {
-  return groupBy(binds, ({ node }) => node);
+  return Map.groupBy(binds, ({ node }) => node);
 }

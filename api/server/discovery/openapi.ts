@@ -3,7 +3,6 @@
  * has one document per API group and version. OpenAPI v2 is a single document, which kubectl 1.27 and 1.28
  * use.
  */
-import { groupBy } from '../../../lib/group-by.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 import { sha256Hex } from '../../../lib/sha256.ts';
 import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
@@ -34,7 +33,7 @@ export function openApiV3Index(
   kinds: readonly PublishedKind[],
   foreign: readonly Pick<PublishedKind, 'group' | 'version'>[],
 ): object {
-  const byPath = groupBy(kinds, groupVersionPath);
+  const byPath = Map.groupBy(kinds, groupVersionPath);
   const paths = [...byPath].map(([path, served]) => {
     const hash = hashOf(served, path);
     return [path, { serverRelativeURL: `/openapi/v3/${path}?hash=${hash}` }];

@@ -1,5 +1,4 @@
 /** Divides a storage budget fairly among namespaces: for object history, the timeline and Events. */
-import { groupBy } from '../../../lib/group-by.ts';
 
 /**
  * Returns the highest per-namespace size limit at which all namespaces together fit in `budget` (max-min
@@ -19,7 +18,7 @@ export function fairShare(sizes: Iterable<number>, budget: number): number {
 
 /** Returns the items to drop so that at most `maxCount` remain. Each namespace keeps its first items. */
 export function beyondFairShare<T extends { namespace: string }>(items: readonly T[], maxCount: number): T[] {
-  const lists = [...groupBy(items, ({ namespace }) => namespace).values()];
+  const lists = [...Map.groupBy(items, ({ namespace }) => namespace).values()];
   const share = fairShare(
     lists.map(({ length }) => length),
     maxCount,

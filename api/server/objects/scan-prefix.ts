@@ -11,7 +11,7 @@ export async function* scanPrefix(
   prefix: string,
   { revision, after, keysOnly = false }: ScanOptions = {},
 ): AsyncGenerator<KeyValue> {
-  for (let last = after; ; ) {
+  for (let last = after; ;) {
     const page = await store.list(prefix, { limit: pageSize, keysOnly, revision, after: last });
     yield* page.items;
     last = page.items.at(-1)?.key;

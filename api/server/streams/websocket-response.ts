@@ -70,7 +70,7 @@ const newline = 0x0a;
 
 /** Splits a chunk of a watch response into lines. A chunk never contains a partial line. */
 function* linesOf(chunk: Buffer): Generator<Buffer> {
-  for (let start = 0; start < chunk.length; ) {
+  for (let start = 0; start < chunk.length;) {
     const end = chunk.indexOf(newline, start);
     yield chunk.subarray(start, end < 0 ? chunk.length : end);
     start = end < 0 ? chunk.length : end + 1;

@@ -4,13 +4,7 @@ import { sameJson } from '../../../lib/json.ts';
 
 /** `failing upgrade` is the moment at which the failing hook runs, and `failed upgrade` follows the rollback from it. */
 export type Step =
-  | 'install'
-  | 'upgrade'
-  | 'failing upgrade'
-  | 'failed upgrade'
-  | 'rollback'
-  | 'uninstall'
-  | 'reinstall';
+  'install' | 'upgrade' | 'failing upgrade' | 'failed upgrade' | 'rollback' | 'uninstall' | 'reinstall';
 
 export interface State {
   step: Step;

@@ -80,7 +80,7 @@ function activity(): Activity {
   return activities.at(-1)!;
 }
 
-// Node.js 20 has no diagnostics channel for new TLS connections.
+// Count each new connection, with or without TLS.
 Socket.prototype.connect = new Proxy(Socket.prototype.connect, {
   apply(connect, socket, args) {
     activity().connections++;

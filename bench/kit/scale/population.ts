@@ -11,7 +11,6 @@ import type { KeyValue, Operation } from '../../../api/store/store.ts';
 import type { Client, Draft, ObjectKey } from '../../../client/client.ts';
 import { templateHash } from '../../../controllers/workloads/job/task-template.ts';
 import { systemClock } from '../../../lib/clock.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { parallel } from '../control-plane.ts';
 import { deploymentsOf, namespaceOf, nodesOf, nodesPerBlock, subnetOf } from './blocks.ts';
@@ -45,7 +44,10 @@ export async function buildFirstBlock(plane: ControlPlane, podsPerNode: number):
     availablePods(client),
   );
   await Promise.all([...stops.map((stop) => stop()), ...decidingParts.map((part) => cell.kill(part))]);
-  return groupBy((await client.list(Pod, { namespace })).items, ({ metadata }) => metadata.labels!['app']!);
+  return Map.groupBy(
+    (await client.list(Pod, { namespace })).items,
+    ({ metadata }) => metadata.labels!['app']!,
+  );
 }
 
 export async function availablePods(client: Client): Promise<number> {

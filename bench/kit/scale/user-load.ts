@@ -62,7 +62,7 @@ export class UserLoad {
 
   /** Lists all Pods in each form in turn, for at least this long. */
   async listCluster(seconds: number): Promise<void> {
-    for (const endMs = performance.now() + seconds * 1000; performance.now() < endMs; )
+    for (const endMs = performance.now() + seconds * 1000; performance.now() < endMs;)
       for (const [name, form] of Object.entries(clusterLists)) {
         await this.#timed(name, () => this.#list(form));
         progress(`${name}: ${Math.round(this.#calls.get(name)!.durationsMs.at(-1)!)} ms`);

@@ -10,7 +10,6 @@ import { schemeOf } from '../../../api/kinds/services/port-scheme.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { type KubeObject, keyOf } from '../../../api/meta/object-meta.ts';
 import { commonHosts } from '../../../controllers/networking/gateway/hostnames.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import type { PortSources } from './decide-ports.ts';
 import type { LocalUrls } from './local-urls.ts';
 import type { PortState } from './port-states.ts';
@@ -28,11 +27,11 @@ type OpenListener = Gateway['spec']['listeners'][number] & { localPort: number |
 const maxUrlsOfObject = 100;
 
 export function decideUrls(sources: UrlSources, states: readonly PortState[]): LocalUrls[] {
-  const owned = groupBy(states, ({ automatic, namespace, service }) =>
+  const owned = Map.groupBy(states, ({ automatic, namespace, service }) =>
     automatic === 'Ingress' ? automatic : `${namespace}/${service}`,
   );
   const statesOf = (service: Service): PortState[] => owned.get(keyOf(service)) ?? [];
-  const services = groupBy(sources.services.filter(isPublished), (service) => gatewayOf(service) ?? '');
+  const services = Map.groupBy(sources.services.filter(isPublished), (service) => gatewayOf(service) ?? '');
   const listenersOf = (gateway: Gateway): OpenListener[] => {
     const own = services.get(keyOf(gateway))?.flatMap(statesOf) ?? [];
     return gateway.spec.listeners.map((listener) => ({

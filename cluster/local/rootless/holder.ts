@@ -30,7 +30,7 @@ export async function startHolder(
     return child.pid!;
   } finally {
     child.stdin.end();
-    child.unref();
+    child.nodeChildProcess.unref();
   }
 }
 

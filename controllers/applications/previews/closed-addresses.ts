@@ -8,7 +8,6 @@ import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { hostAddresses } from '../../../api/kinds/tasks/task-address.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { listeningPort } from '../../../api/kinds/tasks/task-request.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { forEachInTurns } from '../../../lib/in-turns.ts';
 import { familyNames, familyOf } from '../../../lib/ip-address.ts';
 import { type EndpointGroup, isMember } from '../../networking/endpoints/desired-endpoints.ts';
@@ -59,7 +58,7 @@ export async function closedAddresses({ tasks, services, gitUrl }: Parent): Prom
       if (port > 0 && !open.includes(port)) for (const address of addresses) closed.push({ address, port });
   };
   await forEachInTurns(tasks, visit, tasksPerTurn);
-  return [...groupBy(closed, ({ address, port }) => `${familyOf(address)} ${port}`).values()]
+  return [...Map.groupBy(closed, ({ address, port }) => `${familyOf(address)} ${port}`).values()]
     .toSorted(([left], [right]) => (left!.port ?? 0) - (right!.port ?? 0))
     .slice(0, maxPorts)
     .map((alike) => {

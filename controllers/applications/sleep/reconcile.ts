@@ -52,9 +52,7 @@ interface Schedule {
 }
 
 type Outcome =
-  | { type: 'same'; hasListedRefs: boolean }
-  | { type: 'changed' }
-  | { type: 'unknown'; why: string };
+  { type: 'same'; hasListedRefs: boolean } | { type: 'changed' } | { type: 'unknown'; why: string };
 
 export function deployerSleepController(access: CheckContext['access'] = {}): ControllerDefinition {
   const checker = new Checker(access);

@@ -21,8 +21,7 @@ import { backoffMs } from '../../../lib/loop.ts';
 
 /** The result of a provision or release call to the provider. With `refusal`, the machine certainly does not exist. */
 export type ProviderResult =
-  | { ok: true; node?: string }
-  | { ok: false; message: string; refusal?: 'soldOut' | 'rejected' };
+  { ok: true; node?: string } | { ok: false; message: string; refusal?: 'soldOut' | 'rejected' };
 
 /** The observed state of a machine and its node. */
 export interface MachineObservation {

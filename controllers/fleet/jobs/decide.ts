@@ -14,8 +14,7 @@ export interface Candidate {
 }
 
 export type Choice =
-  | { cluster: string; clusterId: string | undefined; apiVersion: 'gantry.dev/v1' | 'batch/v1' }
-  | Explanation;
+  { cluster: string; clusterId: string | undefined; apiVersion: 'gantry.dev/v1' | 'batch/v1' } | Explanation;
 
 /** The age at which a waiting job counts as starving. Until then, smaller jobs may overtake it. */
 const starvationMs = 10 * 60_000;

@@ -20,7 +20,7 @@ export async function newKey(): Promise<string> {
 export async function requestFor(hosts: readonly string[], keyPem: string): Promise<Buffer> {
   const x509 = await loadX509();
   const privateKey = createPrivateKey(keyPem);
-  const importKey = (format: 'pkcs8' | 'spki', der: Buffer, use: 'sign' | 'verify') =>
+  const importKey = (format: 'pkcs8' | 'spki', der: Buffer<ArrayBuffer>, use: 'sign' | 'verify') =>
     webcrypto.subtle.importKey(format, der, keyAlgorithm, true, [use]);
   const keys = {
     privateKey: await importKey('pkcs8', privateKey.export({ type: 'pkcs8', format: 'der' }), 'sign'),

@@ -21,8 +21,7 @@ export const maxEndpointsPerSlice = 100;
 export type SliceMetadata = Pick<ObjectMeta, 'labels' | 'annotations' | 'ownerReferences'>;
 
 type Change =
-  | ({ do: 'create'; name: string } & EndpointGroup)
-  | ({ do: 'update'; slice: EndpointSlice } & EndpointGroup);
+  ({ do: 'create'; name: string } & EndpointGroup) | ({ do: 'update'; slice: EndpointSlice } & EndpointGroup);
 type Deletion = { do: 'delete'; slice: EndpointSlice };
 
 export type Action = (Change & { metadata: SliceMetadata }) | Deletion;

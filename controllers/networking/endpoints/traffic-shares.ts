@@ -4,7 +4,6 @@ import { type TrafficShare, trafficShareHint } from '../../../api/kinds/services
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 import type { Caches, Predicate } from '../../../client/controller.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { releasedVersion } from '../../workloads/job/after/release.ts';
 import { versionOfTask } from '../../workloads/job/release-step.ts';
@@ -29,7 +28,7 @@ export function withTrafficShares(
   { cache, service }: Caches & { service?: Service },
 ): EndpointGroup[] {
   const shares = new Map<string | undefined, TrafficShare | undefined>();
-  for (const [name = '', own] of groupBy(tasks, (task) => controllerOf(task)?.name)) {
+  for (const [name = '', own] of Map.groupBy(tasks, (task) => controllerOf(task)?.name)) {
     const job = cache(Job).get({ namespace: own[0]?.metadata.namespace, name });
     const limit = job && limitOf(job);
     if (!limit) continue;

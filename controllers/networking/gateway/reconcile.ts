@@ -38,7 +38,7 @@ import { controller, type ReconcileContext, type Result } from '../../../client/
 import { byLabel } from '../../../client/object-cache.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { FairTurns } from '../../../lib/fair-turns.ts';
-import { addToGroup, groupBy } from '../../../lib/group-by.ts';
+import { addToGroup } from '../../../lib/group-by.ts';
 import { nextTurn } from '../../../lib/in-turns.ts';
 import { ignoringChanges, isApiRejection } from '../../toolkit/ignoring-changes.ts';
 import { labelIndex, labelKeysOf, possiblySelected } from '../../toolkit/label-index.ts';
@@ -237,7 +237,7 @@ async function updateRouteStatuses(
   context: Context,
 ): Promise<void> {
   const nowMs = context.clock.now();
-  const byRoute = groupBy(verdicts, (verdict) => verdict.route.object);
+  const byRoute = Map.groupBy(verdicts, (verdict) => verdict.route.object);
   for (const { kind, object } of routesIn(world)) {
     const { parents } = object.status;
     const others = parents.filter((each) => each.controllerName !== controllerName);

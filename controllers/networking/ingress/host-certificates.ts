@@ -2,7 +2,6 @@
 import { challengeAnnotation, isThumbprint } from '../../../api/kinds/certificates/certificate-names.ts';
 import type { Ingress } from '../../../api/kinds/resources.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { certificateIn, isValidFor, namesOf } from './certificate.ts';
 import { wildcardOver } from './host-owners.ts';
 import type { RouteDraft } from './route-draft.ts';
@@ -31,7 +30,7 @@ export class HostCertificates {
   }
 
   addCertificates(ingress: Ingress): void {
-    const ruleHosts = groupBy(
+    const ruleHosts = Map.groupBy(
       (ingress.spec?.rules ?? []).map(({ host = '' }) => host.toLowerCase()),
       wildcardOver,
     );

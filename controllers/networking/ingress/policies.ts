@@ -20,8 +20,7 @@ export interface RequestPolicy {
  * `verifiedName` is set, an HTTPS server must have a trusted certificate for that name.
  */
 export type AuthService =
-  | 'ingress'
-  | { servers: readonly { address: string; port: number }[]; verifiedName?: string | undefined };
+  'ingress' | { servers: readonly { address: string; port: number }[]; verifiedName?: string | undefined };
 
 /** How to authenticate the clients of one Ingress. */
 export interface Authentication {

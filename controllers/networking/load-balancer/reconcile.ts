@@ -33,7 +33,6 @@ import { keyOf } from '../../../api/meta/object-meta.ts';
 import { type Caches, controller, type ReconcileContext, type Result } from '../../../client/controller.ts';
 import { byLabel } from '../../../client/object-cache.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { someNames } from '../../../lib/name-list.ts';
 import { isApiRejection } from '../../toolkit/ignoring-changes.ts';
 import { type BalancerAddresses, parseBalancerAddresses } from './address-pool.ts';
@@ -167,7 +166,7 @@ function endpointNodes(service: Service, { cache }: Caches): Set<string> {
     endpoints.filter(({ conditions }) => conditions.ready !== false),
   );
   // Leave out a node that has only the new tasks of a staged release, because it could not limit their traffic share.
-  const byNode = groupBy(ready, ({ nodeName }) => nodeName);
+  const byNode = Map.groupBy(ready, ({ nodeName }) => nodeName);
   return new Set([...byNode].flatMap(([node, own]) => (node && withTraffic(own).length > 0 ? [node] : [])));
 }
 

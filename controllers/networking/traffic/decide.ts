@@ -5,7 +5,6 @@
 import { slotMs, type TrafficSlot } from '../../../api/kinds/networking/traffic-report.ts';
 import { type RequestFailure, requestFailureReasons } from '../../../api/kinds/services/request-failure.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { sumBy } from '../../../lib/sum.ts';
 
 /** The share of errors at which a failure starts, and the lower one at which it continues, so that it does not flap. */
@@ -108,7 +107,7 @@ function isSimilar(before: RequestFailure, next: RequestFailure): boolean {
 
 /** Adds up the slots of the same age, and returns the oldest first. */
 function merged(slots: readonly Slot[]): Slot[] {
-  return [...groupBy(slots, ({ age }) => age)]
+  return [...Map.groupBy(slots, ({ age }) => age)]
     .map(([age, same]) => ({
       age,
       requests: sumBy(same, ({ requests }) => requests),

@@ -10,7 +10,6 @@ import { resourcesWith } from '../../../api/kinds/resources-by-trait.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Caches } from '../../../client/controller.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import type { Evidence } from './decide.ts';
 
 export const routeKinds: readonly Resource<KubeObject>[] = resourcesWith(
@@ -23,7 +22,7 @@ export function gatherEvidence(
   { cache, failing, nowMs }: Caches & { failing: readonly KubeObject[]; nowMs: number },
 ): Map<KubeObject, Evidence> {
   const found = new Map<KubeObject, Evidence>(failing.map((object) => [object, { slots: [], removed: [] }]));
-  const failingJobs = groupBy(
+  const failingJobs = Map.groupBy(
     failing.filter((object) => isKind(object, Job)),
     ({ metadata }) => metadata.namespace,
   );

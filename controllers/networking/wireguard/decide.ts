@@ -13,7 +13,6 @@ import {
   wireguardAnnotation,
 } from '../../../api/kinds/nodes/wireguard-peers.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 
 /** How long a removed server stays listed. It needs the tunnel to leave etcd, and to learn that it was removed. */
 export const removalGraceMs = 30_000;
@@ -64,7 +63,7 @@ export function decidePeers(facts: PeerFacts): PeerDecision {
     }
   }
 
-  const rangesOf = groupBy(ranges, ({ node }) => node);
+  const rangesOf = Map.groupBy(ranges, ({ node }) => node);
   const withRanges = peers.map((peer) => ({
     ...peer,
     taskRanges: rangesOf.get(peer.name)?.map(({ range }) => range) ?? [],

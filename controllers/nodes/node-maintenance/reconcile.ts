@@ -92,7 +92,7 @@ async function decide(maintenance: NodeMaintenance, context: ReconcileContext): 
   const observe = (name: string, node: Node | undefined, tasks: readonly Task[]): void =>
     void states.set(name, node && { node, ...classify(tasks, maintenance, context) });
   for (const { name } of active) observe(name, cache(Node).get(name), cache(Task).by(nodeIndex, name));
-  for (let cached = active; ; ) {
+  for (let cached = active; ;) {
     const decision = decideRound(maintenance, {
       nodes: cache(Node).list(),
       states,

@@ -12,7 +12,6 @@ import { QueueTree } from '../../../api/kinds/scheduling/queue-tree.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 import { resourceList } from '../../../api/meta/quantity.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import {
   applicantOf,
   givingWay,
@@ -84,7 +83,7 @@ export function decideQueues({
 }: QueueView): QueueDecision[] {
   const priorities = prioritiesOf(priorityClasses);
   const tree = new QueueTree(queues);
-  const tasksByOwner = groupBy(tasks, (task) => controllerOf(task)?.uid);
+  const tasksByOwner = Map.groupBy(tasks, (task) => controllerOf(task)?.uid);
   const runLimits = new Map(queues.map((queue) => [queue.metadata.name, tree.runLimitsOf(queue)]));
   const applicants = jobs.map((job) => {
     const own = tasksByOwner.get(job.metadata.uid) ?? [];
@@ -112,7 +111,7 @@ export function decideQueues({
   for (const applicant of all) applicant.isOverdue = nowMs >= overdueAtMs(tree, applicant);
   const shares = sharesOf(tree, all, { jobs, tasks, preexisting, nowMs, podGroups });
   const countOf = ({ uid }: Applicant): number => shares.tasks.get(uid) ?? 0;
-  const members = groupBy(all, ({ queue }) => queue);
+  const members = Map.groupBy(all, ({ queue }) => queue);
   const counts = new Map(
     tree.queues.map((queue) => {
       const own = members.get(queue.metadata.name) ?? [];
@@ -121,7 +120,7 @@ export function decideQueues({
       return [queue, { admitted, waiting: Math.max(0, wanted - admitted) }];
     }),
   );
-  const jobsByQueue = groupBy(applicants, ({ applicant }) => applicant.queue);
+  const jobsByQueue = Map.groupBy(applicants, ({ applicant }) => applicant.queue);
   const mayReuseSlots = slotReuseTest(all, shares);
   return tree.queues.map((queue) => {
     const own = jobsByQueue.get(queue.metadata.name) ?? [];
@@ -203,9 +202,9 @@ function sharesOf(
   const competing = new Map(applicants.map((applicant) => [applicant.uid, applicant]));
   const covered = new Map<Applicant, number>();
   const keptUnits: Task[] = [];
-  const applicantsIn = groupBy(applicants, ({ queue }) => queue);
-  const tasksIn = groupBy(tasks, ({ metadata }) => metadata.labels?.[queueLabel]);
-  const launchedIn = groupBy(launched, ({ queue }) => queue);
+  const applicantsIn = Map.groupBy(applicants, ({ queue }) => queue);
+  const tasksIn = Map.groupBy(tasks, ({ metadata }) => metadata.labels?.[queueLabel]);
+  const launchedIn = Map.groupBy(launched, ({ queue }) => queue);
   const contentOf = ({ metadata: { name } }: Queue): QueueContent => ({
     applicants: applicantsIn.get(name) ?? [],
     tasks: tasksIn.get(name) ?? [],

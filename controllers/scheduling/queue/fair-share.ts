@@ -24,7 +24,6 @@
  */
 import { victimLimit } from '../../../api/kinds/scheduling/priority-bands.ts';
 import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { BackfillPlan } from './backfill.ts';
 import { type Account, Ledger, type QueueTerms } from './ledger.ts';
 import { preemptorsInCycle } from './preemption-cycles.ts';
@@ -99,7 +98,7 @@ class ShareAllocator {
     this.#leftovers = leftovers;
     this.#launched = launched;
     for (const { requests } of launched) addAmounts(this.#previouslyAdmitted, requests);
-    const byQueue = groupBy(jobs, ({ queue }) => queue);
+    const byQueue = Map.groupBy(jobs, ({ queue }) => queue);
     for (const queue of queues) {
       const own = (byQueue.get(queue.name) ?? []).sort(byQueueOrder);
       this.#jobs.set(queue.name, own);
@@ -411,7 +410,7 @@ class ShareAllocator {
   /** The queues take turns. Each offers its shortest jobs first, which shortens the average wait the most. */
   #lend(plan: BackfillPlan, fitting: ReadonlyMap<QueueTerms, Applicant[]>): void {
     for (const jobs of fitting.values()) jobs.sort(byBackfillOrder).reverse();
-    for (const turns = new Turns(this.#ledger.root); turns.size > 0; ) {
+    for (const turns = new Turns(this.#ledger.root); turns.size > 0;) {
       const leaf = turns.next();
       const queue = leaf.queue!;
       const jobs = fitting.get(queue)!;

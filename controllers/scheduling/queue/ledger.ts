@@ -13,7 +13,6 @@
  */
 import { coveringGuarantee } from '../../../api/kinds/scheduling/queue-tree.ts';
 import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 
 export interface QueueTerms {
   name: string;
@@ -122,7 +121,7 @@ export class Ledger {
     const shared = this.#addChildren(
       this.root,
       undefined,
-      groupBy(queues, ({ parent }) => parent),
+      Map.groupBy(queues, ({ parent }) => parent),
     );
     for (const [name, all] of Object.entries(shared)) shared[name] = Math.max(all, had[name] ?? 0);
     this.root.limit = shared;

@@ -10,7 +10,6 @@ import { affectsClusterAutoscaling } from '../../../api/kinds/scheduling/priorit
 import { allocatableOf } from '../../../api/kinds/tasks/devices.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { JsonMemo } from '../../../lib/memo.ts';
 
 type TaskSpec = Job['spec']['template']['spec'];
@@ -40,7 +39,7 @@ export class NodeCapacity {
       allocatable: { pods: Number.MAX_SAFE_INTEGER, ...allocatableOf(node.status) },
       count: 1,
     }));
-    const members = groupBy(nodes, ({ metadata }) => metadata.labels?.[poolLabel]);
+    const members = Map.groupBy(nodes, ({ metadata }) => metadata.labels?.[poolLabel]);
     this.#pools = pools.flatMap((pool) => {
       const { name, deletionTimestamp } = pool.metadata;
       const count = pool.spec.max - (members.get(name)?.length ?? 0);

@@ -19,7 +19,7 @@ import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { addAmounts, amountsFit, largerAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 import type { ControllerDefinition, ReconcileContext, Source } from '../../../client/controller.ts';
 import type { PodGroupWatch } from '../../../client/pod-group-watch.ts';
-import { addToGroup, groupBy } from '../../../lib/group-by.ts';
+import { addToGroup } from '../../../lib/group-by.ts';
 import { indexMembers, membersOf } from '../pod-group/members.ts';
 import { allocateShares } from './fair-share.ts';
 import { type Applicant, type Applications, runMsOf, type Shares } from './shares.ts';
@@ -159,7 +159,7 @@ function needOf(gang: QueuedGang, countOf: (applicant: Applicant) => number): Ga
 /** Returns one bundle for each queue with missing members, or none if too few of them have applied. */
 function bundlesOf(gang: QueuedGang): Bundle[] {
   const picked = gang.terms.problem ? undefined : missingMembersOf(gang);
-  const byQueue = groupBy(picked ?? [], ([{ queue }]) => queue);
+  const byQueue = Map.groupBy(picked ?? [], ([{ queue }]) => queue);
   const isStart = presentIn(gang, admittedOf).total === 0 && byQueue.size === 1;
   return [...byQueue.values()].map((counts) => {
     const parts = counts.map(([part]) => part);

@@ -20,7 +20,7 @@ export function preemptorsInCycle(
   allocate: (applications: Applications) => Shares,
 ): string[] {
   const passes: { counts: string; preemptors: ReadonlySet<string> }[] = [];
-  for (let shares = first; passes.length < maxPasses; ) {
+  for (let shares = first; passes.length < maxPasses;) {
     const jobs = applications.jobs.map((job) => {
       const tasks = (shares.tasks.get(job.uid) ?? 0) + (shares.reserved.get(job.uid) ?? 0);
       return { ...job, tasks, held: tasks, reserved: 0 };

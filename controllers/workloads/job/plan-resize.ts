@@ -20,7 +20,6 @@ import {
   withResources,
 } from '../../../api/kinds/tasks/task-resize.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { jobFor } from './held-back.ts';
 import { needsRestart } from './needs-restart.ts';
@@ -52,7 +51,9 @@ export function planResizes(
 ): ResizePlan {
   if (!resizesInPlace(job) || facts.every(({ updated }) => updated)) return { facts, actions: [] };
   const live = facts.filter((fact) => fact.live && indexes.has(fact.index));
-  const alone = [...groupBy(live, ({ index }) => index).values()].filter(({ length }) => length === 1).flat();
+  const alone = [...Map.groupBy(live, ({ index }) => index).values()]
+    .filter(({ length }) => length === 1)
+    .flat();
   const resizable = new Set(
     alone.filter(
       (fact) => !fact.updated && !fact.isLastStable && canResize(jobFor(job, fact.index), fact, nowMs),

@@ -8,7 +8,6 @@ import { ownsJob } from '../../../api/kinds/traits.ts';
 import { type Health, healthStates } from '../../../api/meta/health.ts';
 import { type AnyObject, controllerOf } from '../../../api/meta/object-meta.ts';
 import { isQuantity, parseQuantity } from '../../../api/meta/quantity.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { Cell, ListPage, ListQuery, Row } from '../../protocol/live.ts';
 import { withShortTexts } from '../../protocol/short-texts.ts';
@@ -47,7 +46,7 @@ export function listPage(
   const lastOffset = Math.max(0, Math.ceil(matching.length / Math.max(1, limit)) - 1) * limit;
   const offset = Math.min(query.offset ?? 0, lastOffset);
   const shown = limit === 0 ? [] : sorted(matching, query, surroundings).slice(offset, offset + limit);
-  const byState = groupBy(found, ({ health }) => health?.state);
+  const byState = Map.groupBy(found, ({ health }) => health?.state);
   const counts = healthStates.map((one) => [one, byState.get(one)?.length ?? 0] as const);
   return {
     columns: columnsOf(collections[0]!).map(({ name }) => name),

@@ -33,7 +33,6 @@ import { taskHealth } from '../../../api/kinds/tasks/task-health.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../../api/meta/object-meta.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { after } from '../../../operations/watch/streams.ts';
@@ -177,7 +176,7 @@ export function surroundingsOf(
       return health && redacted(health);
     },
     lastRunOf({ metadata }) {
-      runs ??= groupBy(objectsOf(readable), (run) => controllerOf(run)?.uid);
+      runs ??= Map.groupBy(objectsOf(readable), (run) => controllerOf(run)?.uid);
       return runs.get(metadata.uid)?.reduce((last, run) => (createdMs(run) < createdMs(last) ? last : run));
     },
   };

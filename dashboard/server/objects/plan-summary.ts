@@ -1,12 +1,11 @@
 /** Condenses the scheduler's plan for an edit into what the review shows. Pure. */
-import { groupBy } from '../../../lib/group-by.ts';
 import { someNames } from '../../../lib/name-list.ts';
 import type { ManifestPlan, PlannedTask } from '../../../operations/plan/manifest-plan.ts';
 import type { PlanSummary } from '../../protocol/http.ts';
 
 export function planSummary(plan: ManifestPlan): PlanSummary {
   const planned = plan.placementPlanned ? plan.tasks : [];
-  const groups = groupBy(planned, (task) => `${task.node} ${noteOf(task)}`);
+  const groups = Map.groupBy(planned, (task) => `${task.node} ${noteOf(task)}`);
   return {
     created: plan.tasks.length,
     kept: plan.kept,

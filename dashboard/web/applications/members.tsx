@@ -6,7 +6,6 @@ import { memberKey } from '../../../api/kinds/applications/application-state.ts'
 import { traitsOf } from '../../../api/kinds/names.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
 import { type Health, isProblem, worstFirst } from '../../../api/meta/health.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { useLive } from '../data/live.ts';
 import type { ViewProps } from '../objects/kind-view.ts';
 import { ObjectLink } from '../ui/object-link.tsx';
@@ -29,7 +28,7 @@ export function Members({ object: { metadata, status }, health }: ViewProps<Appl
     .sort((left, right) => worstFirst(left.health ?? withoutHealth, right.health ?? withoutHealth));
   const origins = originsOf(rows);
   for (const row of rows) row.details = detailsOf(row, origins.get(row), health);
-  const groups = groupBy(rows, titleOf);
+  const groups = Map.groupBy(rows, titleOf);
   return (
     <>
       {Object.values(titles).map(

@@ -1,6 +1,5 @@
 /** Lists every kind that the cluster serves, by API group. */
 import { useState } from 'preact/hooks';
-import { groupBy } from '../../../lib/group-by.ts';
 import { pluralTitle, useKinds } from '../state/kinds.ts';
 import { addressOf } from '../state/routing.ts';
 import { Card, Empty } from '../ui/panels.tsx';
@@ -22,7 +21,7 @@ export function KindsPage() {
       />
       {found.length === 0 && <Empty title="No matching kinds" />}
       <div class="kinds">
-        {[...groupBy(found, ({ group }) => group)].map(([group, kinds]) => (
+        {[...Map.groupBy(found, ({ group }) => group)].map(([group, kinds]) => (
           <Card key={group} title={group || 'Core'}>
             <ul>
               {kinds

@@ -1,7 +1,6 @@
 /** The page of an Ingress: the path of each rule to its tasks, and the certificates. */
 
 import type { Ingress } from '../../../api/kinds/resources.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { OpenButton } from '../applications/open-button.tsx';
 import { Summary } from '../objects/generic-cards.tsx';
 import type { KindView, ViewProps } from '../objects/kind-view.ts';
@@ -24,7 +23,7 @@ export const ingressView: KindView<Ingress> = {
 function Overview({ object, address }: ViewProps<Ingress>) {
   const { namespace } = address;
   const { tls = [] } = object.spec ?? {};
-  const services = [...groupBy(routesOf(object), ({ service }) => service)];
+  const services = [...Map.groupBy(routesOf(object), ({ service }) => service)];
   const others = services.slice(maxDrawnPaths).flatMap(([, routes]) => routes);
   return (
     <>

@@ -67,7 +67,7 @@ async function takeAll(
 ): Promise<void> {
   const { size } = part.blob;
   let problem: unknown;
-  for (let failures = 0; part.bytes < size; ) {
+  for (let failures = 0; part.bytes < size;) {
     const before = part.bytes;
     try {
       await take(await openBlob(before), part, onBytes);

@@ -42,7 +42,7 @@ export class BucketArchive implements LogArchive {
 
   async list(prefix: string): Promise<string[]> {
     const names: string[] = [];
-    for (let token: string | undefined = ''; token !== undefined; ) {
+    for (let token: string | undefined = ''; token !== undefined;) {
       const query = new URLSearchParams({
         'list-type': '2',
         'encoding-type': 'url',

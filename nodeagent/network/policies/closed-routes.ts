@@ -6,7 +6,6 @@
  * Invariant: a node that cannot install the rules logs that, and still starts its tasks.
  */
 import type { EndpointSlice } from '../../../api/kinds/resources.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { tryStartCommand } from '../../start-command.ts';
@@ -71,7 +70,7 @@ export async function removeClosedRoutes(): Promise<void> {
 
 /** Renders the table for `nft -f -`, or an empty string if no task needs it. */
 export function closedRoutesTable(tasks: readonly LocalTask[], slicesClosedTo: SlicesClosedTo): string {
-  const rules = [...groupBy(tasks, ({ task }) => task.metadata.namespace ?? '')].flatMap(
+  const rules = [...Map.groupBy(tasks, ({ task }) => task.metadata.namespace ?? '')].flatMap(
     ([namespace, local]) => {
       const slices = slicesClosedTo(namespace);
       const sources = local.map(({ address }) => address);

@@ -9,7 +9,6 @@
  */
 import { wireguardDevice } from '../../../api/kinds/nodes/wireguard-peers.ts';
 import { dynamicHostPorts } from '../../../api/kinds/tasks/task-request.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { canonicalAddress, familyOf } from '../../../lib/ip-address.ts';
 import { familySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
 import { tunnelDevices } from '../routes/decide-routes.ts';
@@ -81,7 +80,7 @@ export function filterTable(name: string, { trusted, components, tasks }: Filter
 }
 
 function matchesOf(ports: readonly ClosedPort[]): string[] {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     ports,
     ({ address, protocol }) => `${destinationOf(address)}${protocol.toLowerCase()}`,
   );

@@ -12,7 +12,6 @@ import { portKey } from '../../../api/kinds/services/node-load-balancer.ts';
 import { listeningPort } from '../../../api/kinds/tasks/task-request.ts';
 import type { NewCondition } from '../../../api/meta/conditions.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { someNames } from '../../../lib/name-list.ts';
@@ -133,7 +132,7 @@ export class PortFilter {
     const records = tasks().filter(sharesNodeNetwork);
     const uids = new Set(records.map(({ uid }) => uid));
     for (const key of this.#starting) if (!uids.has(key.split('/')[0]!)) this.#starting.delete(key);
-    const found = groupBy(listeners.all, ({ task }) => task);
+    const found = Map.groupBy(listeners.all, ({ task }) => task);
     return records.flatMap((record) =>
       closedPortsOf(record, { listeners: found.get(record.uid) ?? [], starting: this.#starting }),
     );

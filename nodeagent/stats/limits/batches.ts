@@ -5,7 +5,6 @@
  * namespaces take turns, so that one with many tasks delays another by at most one batch.
  */
 import type { Clock, Timer } from '../../../lib/clock.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 
 export interface Measurable {
   uid: string;
@@ -54,7 +53,7 @@ export class Batches<Item extends Measurable, Result> {
 
   #startBatches(): void {
     while (this.#running < maxRunning && this.#waiting.length > 0) {
-      const inTurns = [...groupBy(this.#waiting, ({ item }) => item.namespace).values()]
+      const inTurns = [...Map.groupBy(this.#waiting, ({ item }) => item.namespace).values()]
         .flatMap((own) => own.map((waiting, turn) => ({ waiting, turn })))
         .sort((left, right) => left.turn - right.turn)
         .map(({ waiting }) => waiting);

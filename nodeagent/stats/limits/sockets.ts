@@ -7,7 +7,6 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import type { DestinationUse, ListenerUse, NetworkUse } from '../../../api/kinds/tasks/limit-report.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { tryOrUndefined } from '../../../lib/errors.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { sumBy } from '../../../lib/sum.ts';
 import { readIfExists } from '../../cgroup/cgroup-files.ts';
 import { interfaceTraffic } from '../network-usage.ts';
@@ -65,7 +64,7 @@ function readSockets(pid: number, clock: Clock): { sockets: TcpSocket[]; isParti
     if (descriptor === undefined) continue;
     const [untilMs, most] = [clock.monotonicMs() + maxReadMs, sockets.length + maxSockets];
     // The kernel returns whole lines.
-    for (let bytes = 1; bytes > 0; ) {
+    for (let bytes = 1; bytes > 0;) {
       bytes = tryOrUndefined(() => readSync(descriptor, buffer)) ?? 0;
       const lines = buffer.toString('latin1', 0, bytes).split('\n');
       sockets.push(...lines.flatMap((line) => parseSocket(line) ?? []));
@@ -102,7 +101,7 @@ export function socketUseOf(
   owned: ReadonlySet<string> | undefined,
 ): Pick<NetworkUse, 'listeners' | 'destinations'> {
   const isOwn = ({ inode }: TcpSocket): boolean => owned?.has(inode) ?? true;
-  const listening = groupBy(
+  const listening = Map.groupBy(
     sockets.filter((each) => each.isListening && isOwn(each)),
     ({ local }) => local.port,
   );
@@ -110,7 +109,7 @@ export function socketUseOf(
   const isIncoming = ({ local: { hex, port } }: TcpSocket): boolean =>
     bound.has(`${hex} ${port}`) || bound.has(`${'0'.repeat(hex.length)} ${port}`);
   const connections = sockets.filter(({ isListening }) => !isListening);
-  const incoming = groupBy(connections.filter(isIncoming).filter(isOpen), ({ local }) => local.port);
+  const incoming = Map.groupBy(connections.filter(isIncoming).filter(isOpen), ({ local }) => local.port);
   const earlier = new Map(before.filter(isWaiting).map((each) => [keyOf(each), each]));
   const listeners = [...listening.keys()]
     .map((port) => listenerUseOf(port, incoming.get(port) ?? [], earlier))
@@ -156,5 +155,5 @@ function listenerUseOf(
 }
 
 function largestGroups(sockets: readonly TcpSocket[], keyFor: (socket: TcpSocket) => string): TcpSocket[][] {
-  return [...groupBy(sockets, keyFor).values()].sort((left, right) => right.length - left.length);
+  return [...Map.groupBy(sockets, keyFor).values()].sort((left, right) => right.length - left.length);
 }

@@ -19,8 +19,7 @@ export async function readSecrets(
 }
 
 export type AttachmentState =
-  | { publishContext: Record<string, string> }
-  | { problem: string; hasFailed?: boolean };
+  { publishContext: Record<string, string> } | { problem: string; hasFailed?: boolean };
 
 export async function readAttachment(
   client: Client,

@@ -4,7 +4,6 @@ import {
   automaticSecret,
   certificateAnnotation,
 } from '../../../api/kinds/certificates/certificate-names.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
 import { type ComposeObject, compact, composeObject, labelsOf, objectName } from './compose-object.ts';
@@ -18,7 +17,7 @@ export function ingressObjects(service: ComposeService, project: Project): Compo
   const { at, routes, port, tls } = ingress;
   const name = objectName(service.name);
   const backend = { service: { name, port: { number: port.target } } };
-  const byHost = [...groupBy(routes, ({ host }) => host)];
+  const byHost = [...Map.groupBy(routes, ({ host }) => host)];
   const annotations = compact({
     [certificateAnnotation]: tls === automatic ? automatic : undefined,
     [redirectAnnotation]: tls && 'true',

@@ -6,7 +6,6 @@ import { isIP } from 'node:net';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { hostAnnotation } from '../../../api/kinds/tasks/compose-annotations.ts';
 import { dnsSubdomainError } from '../../../api/meta/names.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
 import type { Port } from '../file/ports.ts';
 import type { Project } from '../file/project.ts';
@@ -159,7 +158,7 @@ export function taskNetwork(service: ComposeService, project: Project): Json {
     hostNetwork,
     offline: service.network.type === 'none' || undefined,
     [validHost?.includes('.') ? 'hostnameOverride' : 'hostname']: validHost,
-    hostAliases: [...groupBy(aliases, ({ ip }) => ip)].map(([ip, own]) => ({
+    hostAliases: [...Map.groupBy(aliases, ({ ip }) => ip)].map(([ip, own]) => ({
       ip,
       hostnames: own.map(({ host }) => host),
     })),

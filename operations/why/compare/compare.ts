@@ -4,7 +4,6 @@
  */
 import { isKind } from '../../../api/kinds/health/related.ts';
 import { Job, type Task } from '../../../api/kinds/resources.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { counted } from '../../../lib/plural.ts';
 import { workloadOf } from '../causes/remedies.ts';
 import { policyReason } from '../dependencies/connection-checks.ts';
@@ -53,7 +52,10 @@ const serviceTasks = (neighbors: readonly Neighbor[]): Task[] =>
 
 const firstOfEachJob = (tasks: readonly Task[]): Task[] =>
   [
-    ...groupBy(tasks, ({ spec, metadata }) => `${metadata.namespace} ${spec.job ?? metadata.name}`).values(),
+    ...Map.groupBy(
+      tasks,
+      ({ spec, metadata }) => `${metadata.namespace} ${spec.job ?? metadata.name}`,
+    ).values(),
   ].map(([first]) => first!);
 
 function objectsOnPath(subject: Subject, neighbors: readonly Neighbor[], graph: ObjectGraph): ObjectId[] {

@@ -2,7 +2,6 @@
 import { systemNamespace } from '../../../api/kinds/names.ts';
 import { builtinResources } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { journalOf } from '../../history/journal.ts';
 import { idKey, type ObjectId } from '../diagnosis.ts';
 import type { Investigation } from '../investigation.ts';
@@ -48,7 +47,7 @@ export async function readNearbyChanges(
   } finally {
     timer.cancel();
   }
-  return [...groupBy([...found.values()], (id) => id.namespace).values()].flatMap((ids) =>
+  return [...Map.groupBy([...found.values()], (id) => id.namespace).values()].flatMap((ids) =>
     ids.slice(-maxObjects),
   );
 }

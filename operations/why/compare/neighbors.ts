@@ -5,7 +5,6 @@ import { isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import { controllerOf, type KubeObject, splitKey } from '../../../api/meta/object-meta.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { counted } from '../../../lib/plural.ts';
 import { age } from '../../../lib/terminal/age.ts';
 import { labelsText, newestFirst } from '../causes/finding.ts';
@@ -54,7 +53,7 @@ export function neighborsOf({ tasks, servers, chain }: Subject, graph: ObjectGra
   ]
     .filter((runner) => !isOnPath(runner))
     .sort(newestFirst);
-  const candidates = [...groupBy(runners, isBatch).values()].map((alike) =>
+  const candidates = [...Map.groupBy(runners, isBatch).values()].map((alike) =>
     alike.slice(0, maxExamined).flatMap((runner): Neighbor[] => {
       const all = isKind(runner, Job) ? graph.tasksOf(runner) : [runner];
       const own = all.toSorted((left, right) => Number(isLive(right)) - Number(isLive(left)));
@@ -193,7 +192,7 @@ export function mixturesOf(subject: Subject, graph: ObjectGraph): Mixture[] {
     const ready = backendsOf({ target: service }, graph).filter(
       (task) => isServing(task) && controllerOf(task),
     );
-    const groups = [...groupBy(ready, (task) => workloadOf(task, graph))].sort(([left], [right]) =>
+    const groups = [...Map.groupBy(ready, (task) => workloadOf(task, graph))].sort(([left], [right]) =>
       newestFirst(right, left),
     );
     const [newcomer] = groups.at(-1) ?? [];

@@ -5,7 +5,6 @@ import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import { hasTaskResources } from '../../../api/kinds/tasks/task-resources.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { someNames } from '../../../lib/name-list.ts';
 import { age } from '../../../lib/terminal/age.ts';
 import { labelsText } from '../causes/finding.ts';
@@ -87,7 +86,7 @@ export function replicaDifferences(tasks: readonly Task[], logs: Logs, inquiry: 
     );
   const isDown = (task: Task): boolean => isProblem(graph.health(task)) || hasFault(task);
   const running = tasks.filter(({ status }) => status.phase === 'Running');
-  return [...groupBy(running, (task) => jobOf(task, graph) ?? task).values()].flatMap((replicas) => {
+  return [...Map.groupBy(running, (task) => jobOf(task, graph) ?? task).values()].flatMap((replicas) => {
     const verdictOf = (task: Task) => logVerdict(logs.get(task.metadata.uid), graph.nowMs);
     const failing = replicas.filter((task) => isDown(task) || verdictOf(task) === 'Failing');
     // If only logs show the failure, a replica that logs nothing may just have had no requests.
@@ -147,7 +146,7 @@ export function successorDifferences(
 
 /** Says for each job with several tasks in what respects they differ. */
 export function replicaLines(tasks: readonly Task[], histories: Histories, graph: ObjectGraph): string[] {
-  return [...groupBy(tasks, (task) => workloadOf(task, graph))].flatMap(([workload, replicas]) => {
+  return [...Map.groupBy(tasks, (task) => workloadOf(task, graph))].flatMap(([workload, replicas]) => {
     const all = replicas.map((task) => traitsOfTask(task, histories));
     const differing = (Object.keys(all[0]!) as Trait[]).filter(
       (trait) => new Set(all.flatMap((each) => each[trait] ?? [])).size > 1,

@@ -2,7 +2,6 @@
 
 import type { JournalEntry } from '../../../api/kinds/history/journal-entry.ts';
 import { Task } from '../../../api/kinds/resources.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { journalOf } from '../../history/journal.ts';
 import { readLog } from '../evidence.ts';
 import type { Investigation } from '../investigation.ts';
@@ -132,7 +131,7 @@ function patternsOf(
   const statusOf = (text: string): string => (accessLine.test(text) && errorStatus.exec(text)?.[0]) || '';
   const shapeOf = ({ text }: Entry): string =>
     statusOf(text) + text.replace(/\w+/g, (word) => (/\d/.test(word) ? '#' : word)).slice(0, shapeLength);
-  return [...groupBy(entries, shapeOf).values()].map((same) => {
+  return [...Map.groupBy(entries, shapeOf).values()].map((same) => {
     const { text, isOwn } = same.at(-1)!;
     return {
       text: isOwn ? safe(text) : '',

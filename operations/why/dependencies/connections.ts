@@ -10,7 +10,6 @@ import {
 import { isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { type Setting, settingsOf } from '../../../api/kinds/tasks/task-settings.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
 import { mapValues } from '../../../lib/maps.ts';
 import type { ObjectId } from '../diagnosis.ts';
@@ -67,10 +66,10 @@ export function connectionsOf(from: Task | Job, errors: readonly string[], graph
     .flatMap((entry) => graph.get(Job, from, entry.job) ?? [])
     .filter((other) => !addressed.some((each) => serversOf(each, graph).includes(other)))
     .map((target): Connection => ({ from, target, basis: 'spec.after' }));
-  const byTarget = groupBy(addressed, ({ target, missing, host }) => target ?? missing?.name ?? host);
+  const byTarget = Map.groupBy(addressed, ({ target, missing, host }) => target ?? missing?.name ?? host);
   const distinct = [...byTarget.values()].flatMap((all) => {
     const port = all.find((each) => each.port)?.port;
-    return [...groupBy(all, (each) => each.port ?? port)].map(([port, [first]]) => ({ ...first!, port }));
+    return [...Map.groupBy(all, (each) => each.port ?? port)].map(([port, [first]]) => ({ ...first!, port }));
   });
   return [...distinct, ...declared];
 }

@@ -1,7 +1,6 @@
 /** Reads the number and the states of a container's processes, and the limits of each. Pure functions. */
 import { containerSettingsOf } from '../../../api/kinds/tasks/container-settings.ts';
 import type { ContainerUse, ProcessUse } from '../../../api/kinds/tasks/limit-report.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { localShellWord } from '../../../lib/platform.ts';
 import { sumBy } from '../../../lib/sum.ts';
 import { Remedies } from '../causes/remedies.ts';
@@ -80,7 +79,7 @@ function crowdText({ processes, isPartial }: ContainerUse, used: number): string
   const threadsOf = (some: readonly ProcessUse[]): number => sumBy(some, ({ threads }) => threads);
   const zombies = isPartial || processes.length === 0 ? 0 : used - threadsOf(processes);
   if (zombies >= Math.max(5, used / 2)) return `${zombies} are zombies, which their parent does not reap`;
-  const crowd = largest([...groupBy(processes, ({ name }) => name).values()], threadsOf);
+  const crowd = largest([...Map.groupBy(processes, ({ name }) => name).values()], threadsOf);
   return crowd && `${isPartial ? 'at least ' : ''}${threadsOf(crowd)} belong to ${crowd[0]!.name}`;
 }
 

@@ -2,7 +2,6 @@
 import { Task } from '../../../api/kinds/resources.ts';
 import type { ListenerUse, NodeUser } from '../../../api/kinds/tasks/limit-report.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { sumBy } from '../../../lib/sum.ts';
 import { workloadOf } from '../causes/remedies.ts';
 import { idKey, idOf, type ObjectId, referenceTo } from '../diagnosis.ts';
@@ -63,7 +62,7 @@ function userOf(
 }
 
 function summed(users: readonly Omit<User, 'tasks'>[]): User[] {
-  return [...groupBy(users, ({ id, text }) => (id ? idKey(id) : text)).values()]
+  return [...Map.groupBy(users, ({ id, text }) => (id ? idKey(id) : text)).values()]
     .map((same) => ({ ...same[0]!, amount: sumBy(same, ({ amount }) => amount), tasks: same.length }))
     .sort((left, right) => right.amount - left.amount);
 }

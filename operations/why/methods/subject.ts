@@ -18,7 +18,6 @@ import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { isRoute } from '../../../api/kinds/traits.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import type { Trace } from '../causes/trace.ts';
 import { backendsOf, jobOf } from '../dependencies/connections.ts';
 import { dependenciesOf } from '../dependencies/dependencies.ts';
@@ -88,11 +87,11 @@ function partsOf(object: KubeObject, graph: ObjectGraph): readonly KubeObject[] 
 
 /** Groups the tasks by job, and keeps a few of each. */
 function sample(tasks: readonly Task[], graph: ObjectGraph): Task[][] {
-  const byUid = groupBy(tasks, ({ metadata }) => metadata.uid);
+  const byUid = Map.groupBy(tasks, ({ metadata }) => metadata.uid);
   const live = [...byUid.values()].map(([first]) => first!).filter(({ status }) => !isTerminal(status.phase));
   const isFailing = (task: Task): boolean => isProblem(graph.health(task));
   const failingFirst = [...live.filter(isFailing), ...live.filter((task) => !isFailing(task))];
-  return [...groupBy(failingFirst, (task) => jobOf(task, graph) ?? task).values()]
+  return [...Map.groupBy(failingFirst, (task) => jobOf(task, graph) ?? task).values()]
     .slice(0, maxJobs)
     .map((replicas) => replicas.slice(0, maxReplicas));
 }

@@ -1,7 +1,6 @@
 /** Judges the requests to an Ingress: the proxy's port, its certificate, and what it does to a response. Pure functions. */
 import type { Task } from '../../../api/kinds/resources.ts';
 import { taskAddress } from '../../../api/kinds/tasks/task-address.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { hostAndPort } from '../../../lib/ip-address.ts';
 import { Remedies } from '../causes/remedies.ts';
 import { idOf, nodeIdOf, referenceTo } from '../diagnosis.ts';
@@ -42,7 +41,7 @@ export function entranceFindings(context: PathContext & { entrances: readonly En
     const outcomeOf = (visit: Visit): string =>
       troubleIn(visit, { isInside: false })?.text ??
       successText(visit).replace(/ to GET \S+| in \d+ ms/g, '');
-    return [...groupBy(visits, (visit) => `${visit.url} ${outcomeOf(visit)}`).values()].map((alike) => ({
+    return [...Map.groupBy(visits, (visit) => `${visit.url} ${outcomeOf(visit)}`).values()].map((alike) => ({
       line: `${alike[0]!.url} at ${alike.map(({ probe }) => probe.host).join(', ')} ${outcomeOf(alike[0]!)}`,
       fault,
     }));

@@ -2,7 +2,6 @@
 import { isKind } from '../../../api/kinds/health/related.ts';
 import { Service, Task } from '../../../api/kinds/resources.ts';
 import { taskAddresses } from '../../../api/kinds/tasks/task-address.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { familyOf, hostAndPort } from '../../../lib/ip-address.ts';
 import { Remedies, templateRemedies, workloadOf } from '../causes/remedies.ts';
 import { faultOf, isDirect } from '../dependencies/connection-checks.ts';
@@ -35,7 +34,7 @@ export function linkFindings(context: PathContext): PathFinding[] {
   );
   const hops = new Map(tested.map((link) => [link, firstFailure(link, context)]));
   const clients = [
-    ...groupBy(
+    ...Map.groupBy(
       tested.filter(({ connection, isNeighbor }) => connection && !isNeighbor),
       ({ client }) => client!.metadata.uid,
     ).values(),

@@ -10,7 +10,6 @@ import { taskAddress, taskAddresses } from '../../../api/kinds/tasks/task-addres
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { type NetworkProbe, probeLimits } from '../../../api/meta/streams/network-probes.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
 import { newestFirst } from '../causes/finding.ts';
 import { workloadOf } from '../causes/remedies.ts';
@@ -202,7 +201,7 @@ function endpointsOf(
     const [address, own] = [taskAddress(task, family) ?? taskAddress(task), portsAt(connection, task)[0]];
     return address && own ? [{ address, port: own, task }] : [];
   });
-  const workloads = [...groupBy(ofTasks, ({ task }) => workloadOf(task!, graph))]
+  const workloads = [...Map.groupBy(ofTasks, ({ task }) => workloadOf(task!, graph))]
     .sort(([left], [right]) => newestFirst(right, left))
     .flatMap(([, own]) => own.map((endpoint, rank) => ({ endpoint, rank })))
     .sort((left, right) => left.rank - right.rank)
@@ -266,7 +265,10 @@ function backendLinks(route: KubeObject, proxies: readonly Task[], graph: Object
     : isKind(route, HTTPRoute)
       ? routeBackends(route)
       : [];
-  const backends = [...groupBy(all, ({ name, port }) => `${name} ${port}`).values()].slice(0, maxBackends);
+  const backends = [...Map.groupBy(all, ({ name, port }) => `${name} ${port}`).values()].slice(
+    0,
+    maxBackends,
+  );
   return backends.flatMap(([backend]) => {
     const target = graph.get(Service, route, backend!.name);
     const own = target?.spec.ports?.find(

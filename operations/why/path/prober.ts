@@ -12,7 +12,6 @@ import {
 import type { Client } from '../../../client/client.ts';
 import { objectPath } from '../../../client/resource-path.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 
 export interface Check {
   from: Task;
@@ -47,7 +46,7 @@ export class Prober {
   /** Never throws. */
   async send(checks: readonly Check[]): Promise<void> {
     const valid = checks.filter(({ from, probe }) => from.status.phase === 'Running' && !probeProblem(probe));
-    for (const own of [...groupBy(valid, ({ from }) => from.metadata.uid).values()].slice(0, maxTasks)) {
+    for (const own of [...Map.groupBy(valid, ({ from }) => from.metadata.uid).values()].slice(0, maxTasks)) {
       let bytes = 0;
       const words = [...new Set(own.map(({ probe }) => JSON.stringify(probe)))]
         .slice(0, probeLimits.probes)

@@ -3,7 +3,6 @@ import { isKind } from '../../../api/kinds/health/related.ts';
 import { Ingress, Service, Task } from '../../../api/kinds/resources.ts';
 import { taskAddresses } from '../../../api/kinds/tasks/task-address.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
-import { groupBy } from '../../../lib/group-by.ts';
 import { Remedies, workloadOf } from '../causes/remedies.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
 import type { Fault } from '../methods/method.ts';
@@ -35,7 +34,7 @@ export function trafficFindings(
     );
   const requests = logged.filter((each) => !isProbe(each)).sort((left, right) => left.timeMs - right.timeMs);
   if (!ingress || !isKind(ingress, Ingress) || requests.length === 0) return [];
-  const lines = [...groupBy(requests, ({ task }) => task)]
+  const lines = [...Map.groupBy(requests, ({ task }) => task)]
     .slice(0, 6)
     .map(
       ([task, own]) =>
@@ -46,7 +45,7 @@ export function trafficFindings(
 }
 
 function byStatus(requests: readonly LoggedRequest[]): [status: number, LoggedRequest[]][] {
-  return [...groupBy(requests, ({ status }) => status)].sort(
+  return [...Map.groupBy(requests, ({ status }) => status)].sort(
     ([, left], [, right]) => right.length - left.length,
   );
 }
@@ -104,7 +103,7 @@ function unevenEndpoint(
   for (const service of new Set(
     links.flatMap(({ route, target }) => (route && target && isKind(target, Service) ? [target] : [])),
   )) {
-    const byTask = groupBy(requests, ({ task }) => task);
+    const byTask = Map.groupBy(requests, ({ task }) => task);
     const endpoints = graph
       .related(Task)
       .selectedBy(Task, service)

@@ -73,7 +73,7 @@ function minimal(target: Target, failure: Failure): Failure {
     size >= 1;
     size = size === 1 ? 0 : Math.ceil(size / 2)
   ) {
-    for (let at = 0; at + size <= smallest.input.length; ) {
+    for (let at = 0; at + size <= smallest.input.length;) {
       const input = smallest.input.slice(0, at) + smallest.input.slice(at + size);
       const error = problemWith(target, input);
       if (error === undefined) at += size;

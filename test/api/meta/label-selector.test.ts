@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { matchesLabels, parseLabelSelector, requirementsOf } from '../../../api/meta/label-selector.ts';
 import { reasonOf } from '../../reason-of.ts';
@@ -83,8 +83,8 @@ describe('a label selector', () => {
     expect(reasonOf(() => parseLabelSelector(Array(10_000).fill('a=b').join(','))).message).toContain('64');
   });
 
-  test('is either parsed or rejected, for any input', () => {
-    fc.assert(
+  test('is either parsed or rejected, for any input', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'ab=!,()<> in/.-'), maxLength: 60 }), (text) => {
         try {
           parseLabelSelector(text);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   canonicalQuantity,
@@ -80,8 +80,8 @@ describe('a round trip', () => {
         `${sign}${whole}${fraction === null ? '' : `.${fraction}`}${suffix}`,
     );
 
-  test('through the canonical text keeps the exact value and the text', () => {
-    fc.assert(
+  test('through the canonical text keeps the exact value and the text', async () => {
+    await fc.assert(
       fc.property(written, (text) => {
         fc.pre(isQuantity(text));
         const quantity = parseQuantity(text);
@@ -93,9 +93,9 @@ describe('a round trip', () => {
     );
   });
 
-  test('of any number of nano units is exact in every family', () => {
+  test('of any number of nano units is exact in every family', async () => {
     const nano = fc.bigInt({ min: -(2n ** 62n), max: 2n ** 62n });
-    fc.assert(
+    await fc.assert(
       fc.property(
         nano,
         fc.constantFrom('decimal' as const, 'binary' as const, 'exponent' as const),
@@ -107,8 +107,8 @@ describe('a round trip', () => {
     );
   });
 
-  test('never crashes on arbitrary text', () => {
-    fc.assert(
+  test('never crashes on arbitrary text', async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => {
         expect(typeof isQuantity(text)).toBe('boolean');
       }),

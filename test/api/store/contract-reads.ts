@@ -92,7 +92,7 @@ export function readContract(backend: () => Backend): void {
       const revision = await write(store, ...keys.map((key) => put(key, 'old')));
       const seen: string[] = [];
       let after: string | undefined;
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         const page = await store.list('p/', { revision, limit: 3, ...(after ? { after } : {}) });
         seen.push(...page.items.map(({ key, value }) => `${key}=${value}`));
         after = page.items.at(-1)?.key;

@@ -18,7 +18,7 @@ const writerFile = new URL('./crash-writer.ts', import.meta.url).pathname;
  * that it printed.
  */
 async function writeAndKill(directory: string, round: number, kills: number): Promise<string[]> {
-  const child = spawn(process.execPath, ['--import', 'tsx', writerFile, directory, String(round)], {
+  const child = spawn(process.execPath, [writerFile, directory, String(round)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const ended = new Promise((resolve) => child.once('exit', resolve));

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { byteOrder, SortedMap } from '../../../api/store/sorted-map.ts';
 
 describe('the sorted map', () => {
-  test('behaves like a plain map that is sorted when it is read', () => {
+  test('behaves like a plain map that is sorted when it is read', async () => {
     const step = fc.record({ key: fc.nat(3_000), remove: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 4_000, size: 'max' }),
         fc.nat(3_000),
@@ -38,8 +38,8 @@ describe('the sorted map', () => {
     );
   });
 
-  test('byte order is the order of the UTF-8 bytes', () => {
-    fc.assert(
+  test('byte order is the order of the UTF-8 bytes', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), fc.string({ unit: 'grapheme' }), (left, right) => {
         const [a, b] = [byteOrder(left), byteOrder(right)];
         expect(Math.sign(a < b ? -1 : a > b ? 1 : 0)).toBe(

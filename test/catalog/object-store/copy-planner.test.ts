@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CopyPlanner, type Seals } from '../../../catalog/object-store/copy-planner.ts';
 import type { Copy } from '../../../catalog/object-store/layout.ts';
@@ -140,13 +140,13 @@ it('does not unseal a copy that SeaweedFS has made read-only', () => {
   expect(store.copies.map(({ isReadOnly }) => isReadOnly)).toEqual([true, false]);
 });
 
-it('lets no copy miss a write, and ends balanced and writable, whatever fails', () => {
+it('lets no copy miss a write, and ends balanced and writable, whatever fails', async () => {
   const event = fc.record({
     type: fc.constantFrom('stop', 'start', 'replace', 'restartPlanner'),
     server: fc.constantFrom(...'abcd'),
     minutes: fc.constantFrom(0.1, 0.5, 2, 11, 22),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 8 }), (events) => {
       const store = new Store('abcd', ['ab', 'bc', 'ac', 'ab', 'bc', 'ac']);
       for (const { type, server, minutes } of events) {

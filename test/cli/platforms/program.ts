@@ -47,7 +47,7 @@ export async function bundle(entry: string): Promise<Bundle> {
     bundle: true,
     platform: 'node',
     format: 'cjs',
-    target: 'node20',
+    target: 'node26',
     mainFields: ['module', 'main'],
     alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
     define: { 'import.meta': 'importMeta' },

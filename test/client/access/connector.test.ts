@@ -264,7 +264,7 @@ describe('a proxy', () => {
     const proxy = createTcpServer((client) => {
       client.once('data', () => {
         client.write(Buffer.from([5, 0]));
-        client.once('data', (request) => {
+        client.once('data', (request: Buffer) => {
           asked.push(request.subarray(5, 5 + request[4]!).toString());
           relay(client, port, () => client.write(Buffer.from([5, 0, 0, 1, 127, 0, 0, 1, 0, 0])));
         });

@@ -62,3 +62,12 @@ it('a call with too many values is refused in both encodings', () => {
     '200000 values',
   );
 });
+
+it('an unknown number of an enum is refused in JSON, and reaches the receiver in protobuf', () => {
+  const call = { executor_id: { value: 'e' }, framework_id: { value: 'f' }, type: 99 };
+  expect(() => decodeMessage('executor.Call', 'application/json', Buffer.from(JSON.stringify(call)))).toThrow(
+    'type: enum value expected',
+  );
+  const bytes = encodeMessage('executor.Call', 'application/x-protobuf', call);
+  expect(decodeMessage('executor.Call', 'application/x-protobuf', bytes)).toEqual(call);
+});

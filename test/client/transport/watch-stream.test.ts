@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hasReason, type Reason } from '../../../api/meta/api-error.ts';
 import { linesOf, parseWatchLine } from '../../../client/transport/watch-stream.ts';
@@ -17,7 +17,7 @@ describe('the lines of a watch', () => {
   test('are reassembled regardless of chunk boundaries', async () => {
     const text = fc.array(fc.string({ unit: 'binary', minLength: 1, maxLength: 20 }), { maxLength: 8 });
     await fc.assert(
-      fc.asyncProperty(text, fc.array(fc.nat(200)), async (documents, cuts) => {
+      fc.property(text, fc.array(fc.nat(200)), async (documents, cuts) => {
         const lines = documents.map((document) => JSON.stringify({ text: document }));
         const bytes = Buffer.from(lines.map((line) => `${line}\n`).join(''));
         const places = [

@@ -29,7 +29,7 @@ const problems = (findings: readonly Finding[]): string =>
 
 describe('programs', () => {
   const judge = (programs: ProgramFacts[], hasApt = true) =>
-    judgePrograms(programs, { node: '24.1.0', hasApt });
+    judgePrograms(programs, { node: '26.1.0', hasApt });
   const installed = (name: string, versionText: string) => ({ name, path: `/usr/bin/${name}`, versionText });
 
   it('of Debian 12 pass, and their versions are listed', () => {
@@ -39,8 +39,14 @@ describe('programs', () => {
       installed('cni/bridge', '{"cniVersion":"1.0.0","supportedVersions":["0.4.0","1.0.0"]}'),
     ]);
     expect(findings).toEqual([
-      { check: 'programs', status: 'ok', message: 'Node.js 24.1.0, etcd 3.4.23, haproxy 2.6.12' },
+      { check: 'programs', status: 'ok', message: 'Node.js 26.1.0, etcd 3.4.23, haproxy 2.6.12' },
     ]);
+  });
+
+  it('include a warning for a Node.js before 26', () => {
+    expect(problems(judgePrograms([], { node: '24.17.0', hasApt: true }))).toMatch(
+      /^warning: Node.js 24.17.0 is not supported; install Node.js 26 or newer/,
+    );
   });
 
   it.each([

@@ -39,7 +39,7 @@ const balancer = (ports: number[], { namespace = 'shop', ip = '10.200.1.200' } =
 });
 
 function startRelay(): Relay {
-  const relay = new Relay([process.execPath, '--import', 'tsx', 'cluster/local/host-ports/relay-main.ts']);
+  const relay = new Relay([process.execPath, 'cluster/local/host-ports/relay-main.ts']);
   onTestFinished(() => relay.stop());
   return relay;
 }
@@ -48,7 +48,9 @@ function startRelay(): Relay {
 async function echoServer(): Promise<number> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     const chunks: Buffer[] = [];
-    socket.on('data', (chunk) => chunks.push(chunk)).on('end', () => socket.end(Buffer.concat(chunks)));
+    socket
+      .on('data', (chunk: Buffer) => chunks.push(chunk))
+      .on('end', () => socket.end(Buffer.concat(chunks)));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Peer } from '../../../api/kinds/nodes/wireguard-peers.ts';
 import { tunnelsOf } from '../../../cluster/wireguard/topology.ts';
@@ -26,9 +26,9 @@ test('machines of one private network use it, and others use the external addres
   ]);
 });
 
-test('both machines of a pair choose the same running relay, and keep it when another is lost', () => {
+test('both machines of a pair choose the same running relay, and keep it when another is lost', async () => {
   const names = fc.uniqueArray(fc.stringMatching(/^n[a-z]{1,4}$/), { minLength: 2, maxLength: 2 });
-  fc.assert(
+  await fc.assert(
     fc.property(names, fc.subarray(['s1', 's2', 's3'], { minLength: 1 }), ([first, second], relays) => {
       const [left, right] = [peer(first!), peer(second!)];
       const peers = [left, right, ...['s1', 's2', 's3'].map(server)];

@@ -34,7 +34,8 @@ export abstract class GuestShell {
   async try(script: string): Promise<GuestResult> {
     const name = this.submit(script);
     const hasEnded = (): boolean => existsSync(`${name}.exit`);
-    const isOff = (): boolean => this.guest?.exitCode !== null || this.guest.signalCode !== null;
+    const isOff = (): boolean =>
+      this.guest?.nodeChildProcess.exitCode !== null || this.guest.nodeChildProcess.signalCode !== null;
     await eventually(`the guest has run ${script}`, () => hasEnded() || isOff(), guestPatienceMs);
     if (!hasEnded())
       throw new Error(`the guest stopped\n${readFileSync(this.consoleLog, 'utf8').slice(-4000)}`);

@@ -35,7 +35,7 @@ describe('a laptop', needs(...worldPrerequisites, program('initdb')), () => {
   beforeAll(async () => {
     world = await World.create();
     await world.startServers();
-    await world.publish('nginx:latest', 'postgres:16', 'node:22-slim');
+    await world.publish('nginx:latest', 'postgres:16', 'node:26-slim');
   });
   afterAll(() => world.remove());
 

@@ -3,7 +3,7 @@
 /** A Node.js service whose build downloads a package and a page. It answers with its name and with both. */
 export function projectFiles(name: string): Record<string, string> {
   return {
-    [`${name}/Dockerfile`]: `FROM node:22-slim
+    [`${name}/Dockerfile`]: `FROM node:26-slim
 WORKDIR /app
 COPY package.json .
 RUN npm install yaml && wget -O page.txt 'http://www.test/?${name}'

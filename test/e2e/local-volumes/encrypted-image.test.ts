@@ -163,7 +163,7 @@ describe('in all sizes, and during a failure', { tags: ['release'] }, () => {
   /** Returns false once the operation has no such step, and therefore ends normally. */
   async function isKilled(operation: string, storage: string, step: number): Promise<boolean> {
     const program = join(import.meta.dirname, 'killed-image-step.ts');
-    const args = ['--import', 'tsx', program, operation, path, `${wholeUnits(storage)}`, `${step}`];
+    const args = [program, operation, path, `${wholeUnits(storage)}`, `${step}`];
     const { data } = await client.get(Secret, secretKey);
     const { signal, stderr } = await execa(process.execPath, args, {
       reject: false,

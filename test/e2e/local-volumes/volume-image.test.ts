@@ -175,7 +175,7 @@ describe('the image of a volume', () => {
     /** Returns false once the operation has no such step, and therefore ends normally. */
     async function isKilled(operation: string, storage: string, step: number): Promise<boolean> {
       const program = join(import.meta.dirname, 'killed-image-step.ts');
-      const args = ['--import', 'tsx', program, operation, path, `${wholeUnits(storage)}`, `${step}`];
+      const args = [program, operation, path, `${wholeUnits(storage)}`, `${step}`];
       const { signal, stderr } = await execa(process.execPath, args, { reject: false });
       expect(stderr).toBe('');
       return signal === 'SIGKILL';

@@ -13,7 +13,7 @@ export function frameworksSuite(cluster: LocalCluster): void {
   beforeAll(() => cluster.up('--nodes', '3'));
 
   async function linesOf(example: string): Promise<string[]> {
-    const { stdout } = await execa(process.execPath, ['--import', 'tsx', `docs/examples/${example}`], {
+    const { stdout } = await execa(process.execPath, [`docs/examples/${example}`], {
       cwd: root,
       env: cluster.environment,
     });

@@ -19,7 +19,7 @@ describe('the traffic of a task', () => {
     const directory = mkdtempSync(join(tmpdir(), 'rate-network-'));
     const script = join(import.meta.dirname, 'rate-network.ts');
     const own = ['--net', '--mount', '--pid', '--fork', '--mount-proc'];
-    const run = [process.execPath, '--import', 'tsx', script, directory];
+    const run = [process.execPath, script, directory];
     seen = JSON.parse((await execa('unshare', [...own, ...run])).stdout);
     rmSync(directory, { recursive: true });
   });

@@ -58,7 +58,7 @@ async function buildAgent(): Promise<void> {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     mainFields: ['module', 'main'],
     external: ['@grpc/*', 'pino'],
     banner: { js: "import { createRequire as r } from 'node:module'; const require = r(import.meta.url);" },

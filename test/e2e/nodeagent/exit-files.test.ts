@@ -18,7 +18,7 @@ const code = (directory: string): string => `
 it('an agent starts and detects container exits when no inotify instances are available', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-exits-'));
   const script = 'echo 0 > /proc/sys/user/max_inotify_instances && exec "$@"';
-  const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', code(directory)];
+  const node = [process.execPath, '--input-type=module', '-e', code(directory)];
   try {
     const inside = ['--user', '--map-root-user', 'sh', '-c', script, 'sh', ...node];
     expect((await execa('unshare', inside)).stdout).toBe('c-0');

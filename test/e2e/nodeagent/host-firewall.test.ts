@@ -13,9 +13,7 @@ beforeAll(async () => {
   const script = join(import.meta.dirname, 'firewall-network.ts');
   const own = ['--net', '--mount', '--pid', '--fork', '--mount-proc'];
   try {
-    seen = JSON.parse(
-      (await execa('unshare', [...own, process.execPath, '--import', 'tsx', script, directory])).stdout,
-    );
+    seen = JSON.parse((await execa('unshare', [...own, process.execPath, script, directory])).stdout);
   } finally {
     rmSync(directory, { recursive: true });
   }

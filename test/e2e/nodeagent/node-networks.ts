@@ -48,7 +48,7 @@ for (const { node, address } of nodes) {
 }
 
 const run = (name: string, ...args: string[]): Promise<string> =>
-  inside(name, process.execPath, '--import', 'tsx', script, ...args);
+  inside(name, process.execPath, script, ...args);
 const addresses = Object.fromEntries(
   await Promise.all(nodes.map(async ({ node }) => [node, await run(node, directory, node)] as const)),
 );

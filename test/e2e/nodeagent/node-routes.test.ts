@@ -18,7 +18,7 @@ describe('two nodes on one link, and a third behind a router', () => {
     const directory = mkdtempSync(join(tmpdir(), 'node-networks-'));
     const script = join(import.meta.dirname, 'node-networks.ts');
     const own = ['--net', '--mount', '--pid', '--fork', '--mount-proc'];
-    const run = [process.execPath, '--import', 'tsx', script, directory];
+    const run = [process.execPath, script, directory];
     report = JSON.parse((await execa('unshare', [...own, ...run])).stdout);
     rmSync(directory, { recursive: true });
   });
@@ -51,6 +51,6 @@ describe('two nodes on one link, and a third behind a router', () => {
 
 it('restores a route that was deleted, or that the kernel dropped with its interface', async () => {
   const script = join(import.meta.dirname, 'restored-route.ts');
-  const run = ['--net', process.execPath, '--import', 'tsx', script];
+  const run = ['--net', process.execPath, script];
   expect(await execa('unshare', run, { reject: false })).toMatchObject({ exitCode: 0, stderr: '' });
 });

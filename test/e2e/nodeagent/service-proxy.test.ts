@@ -8,7 +8,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 it('UDP flows move to a live endpoint, even across an agent restart, and keep session affinity', async () => {
   const script = join(import.meta.dirname, 'datagram-client.ts');
-  const { stdout } = await execa('unshare', ['--net', process.execPath, '--import', 'tsx', script]);
+  const { stdout } = await execa('unshare', ['--net', process.execPath, script]);
   const { kept, returning, afterRestart, patient } = JSON.parse(stdout);
   expect(kept).toEqual(['10.0.0.1', '10.0.0.2']);
   expect(afterRestart).toEqual(['10.0.0.1', '10.0.0.2']);
@@ -22,7 +22,7 @@ describe('on a node without a default route that drops forwarded packets', () =>
     const directory = mkdtempSync(join(tmpdir(), 'service-network-'));
     const script = join(import.meta.dirname, 'service-network.ts');
     const own = ['--net', '--mount', '--pid', '--fork', '--mount-proc'];
-    const run = [process.execPath, '--import', 'tsx', script, directory];
+    const run = [process.execPath, script, directory];
     seen = JSON.parse((await execa('unshare', [...own, ...run])).stdout);
     rmSync(directory, { recursive: true });
   });

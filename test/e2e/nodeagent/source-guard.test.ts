@@ -10,7 +10,7 @@ it('a task can send only from its own addresses, even during an agent restart', 
   const directory = mkdtempSync(join(tmpdir(), 'source-network-'));
   const script = join(import.meta.dirname, 'source-network.ts');
   const own = ['--net', '--mount', '--pid', '--fork', '--mount-proc'];
-  const { stdout } = await execa('unshare', [...own, process.execPath, '--import', 'tsx', script, directory]);
+  const { stdout } = await execa('unshare', [...own, process.execPath, script, directory]);
   rmSync(directory, { recursive: true });
   expect(JSON.parse(stdout)).toEqual({
     heard: ['after', 'as itself', 'before'].flatMap((each) => [each, `${each}, by IPv6`]),

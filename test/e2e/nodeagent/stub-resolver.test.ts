@@ -30,7 +30,7 @@ it.each([
     await namesHook({ node, record: of, container: of.task.spec.containers[0], spec, cid: 'c' });
     process.stdout.write(spec.mounts.find(({ destination }) => destination === '/etc/resolv.conf').source);`;
   const script = 'mount --bind "$0/stub" /etc/resolv.conf && mount --bind "$0/run" /run && exec "$@"';
-  const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', code];
+  const node = [process.execPath, '--input-type=module', '-e', code];
   const { stdout: file } = await execa('unshare', ['--mount', 'sh', '-c', script, place, ...node]);
   const { stdout } = await execa('cat', [file]);
   expect(stdout).toBe(`nameserver ${nameserver}`);

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 
 it("a new version gets its share of the connections to a Service's address", async () => {
   const script = join(import.meta.dirname, 'traffic-share-network.ts');
-  const { stdout } = await execa('unshare', ['--net', process.execPath, '--import', 'tsx', script]);
+  const { stdout } = await execa('unshare', ['--net', process.execPath, script]);
   const results: { percent: number; measured: number }[] = JSON.parse(stdout);
   expect(results).toHaveLength(5);
   // The kernel's random numbers have no seed, so allow six standard deviations for 2,000 connections.

@@ -27,7 +27,7 @@ function writeLogins(directory: string, machine: Machine): void {
 }
 
 const wanted = (process.argv.length > 2 ? process.argv.slice(2) : ['laptop=home']).map(parseMachine);
-const images = ['nginx:latest', 'nginx:1.27', 'postgres:16', 'node:22-slim', 'private/busybox:latest'];
+const images = ['nginx:latest', 'nginx:1.27', 'postgres:16', 'node:26-slim', 'private/busybox:latest'];
 process.env['PATH'] += `:${join(root, 'node_modules/.cache/test-tools/bin')}`;
 const stopped = new Promise((resolve) => process.on('SIGINT', resolve).on('SIGTERM', resolve));
 const world = await World.create();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { lineDiff } from '../../../lib/terminal/line-diff.ts';
 
@@ -31,11 +31,11 @@ test('a diff reports a missing final newline', () => {
   expect(lineDiff('a\nb', 'a\nb\n')).toEqual([' a', '-b', '\\ No newline at end of file', '+b']);
 });
 
-test('both the old and the new text can be reconstructed from a diff', () => {
+test('both the old and the new text can be reconstructed from a diff', async () => {
   const text = fc
     .array(fc.constantFrom('a\n', 'b\n', 'c\n', '\n'), { maxLength: 4 })
     .map((lines) => lines.join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (before, after) => {
       fc.pre(before !== after);
       const without = (mark: string): string =>

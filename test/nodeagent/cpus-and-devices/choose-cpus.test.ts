@@ -1,5 +1,5 @@
 /** Tests exclusive CPUs: which containers get them, which CPUs are chosen, and the CPU list format. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { exclusiveCpuCount } from '../../../api/kinds/tasks/task-qos.ts';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
@@ -22,8 +22,8 @@ describe('the exclusive CPUs of a container', () => {
     expect(chooseCpus(free, count, coreOf)).toEqual(chosen);
   });
 
-  it('are free, distinct and as many as requested', () => {
-    fc.assert(
+  it('are free, distinct and as many as requested', async () => {
+    await fc.assert(
       fc.property(
         fc.uniqueArray(fc.integer({ min: 0, max: 15 })),
         fc.integer({ min: 1, max: 16 }),

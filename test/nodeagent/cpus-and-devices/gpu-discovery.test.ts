@@ -242,7 +242,7 @@ describe('discovery', () => {
     await start();
     nvidia.install('nvidia-smi');
     await clock.advance(gpuIntervalMs);
-    await expect.poll(amounts, patience).toBe('2 of 2');
+    await expect.poll(() => amounts(), patience).toBe('2 of 2');
   });
 
   it.each([
@@ -368,7 +368,7 @@ describe('an unhealthy GPU', () => {
     await change([{ ...a, isLost: true }, b]);
     expect([amounts(), Object.keys(evicted)]).toEqual(['1 of 3', ['holder']]);
     plugin.setHealth('GPU-b::0', 'Unhealthy');
-    await expect.poll(amounts, patience).toBe('0 of 3');
+    await expect.poll(() => amounts(), patience).toBe('0 of 3');
     expect(status().gpuCondition?.message).toMatch(
       /^GPU 0 .*; a device plugin reports .*GPU-b::0 as unhealthy$/,
     );

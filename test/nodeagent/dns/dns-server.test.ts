@@ -255,7 +255,7 @@ test('the server accepts fragmented and pipelined queries over TCP', async () =>
   const socket = connect(port, '127.0.0.1');
   const answers: Buffer[] = [];
   const frames = new FrameReader();
-  socket.on('data', (chunk) => answers.push(...frames.read(chunk)));
+  socket.on('data', (chunk: Buffer) => answers.push(...frames.read(chunk)));
   const bytes = Buffer.concat([
     framed(queryOf('web.default.svc.dev')),
     framed(queryOf('many.default.svc.dev')),

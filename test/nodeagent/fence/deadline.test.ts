@@ -2,7 +2,7 @@
  * Checks the arithmetic behind guarantee R4: a node kills its at-most-once tasks before the control plane
  * considers it unreachable, despite clock drift and delayed or lost messages.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Lease } from '../../../api/kinds/resources.ts';
 import {
@@ -96,9 +96,9 @@ function play(
 }
 
 describe('with node and control plane clocks that each drift by up to 10%', () => {
-  test('the guard kills tasks before the node is considered unreachable, despite delayed and lost renewals', () => {
+  test('the guard kills tasks before the node is considered unreachable, despite delayed and lost renewals', async () => {
     const leases = fc.constantFrom(10, 20, 40, 60);
-    fc.assert(
+    await fc.assert(
       fc.property(renewals, leases, rate, rate, (history, leaseSeconds, nodeRate, planeRate) => {
         const { killedAt, givenUpAt } = play(history, { leaseSeconds, nodeRate, planeRate });
         expect(killedAt).toBeLessThan(givenUpAt);

@@ -2,7 +2,7 @@
 import { appendFileSync, linkSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { outputReaderAnnotation } from '../../../api/kinds/tasks/script-annotations.ts';
 import { decodeFrames, outputHoldMs } from '../../../api/meta/streams/log-frames.ts';
@@ -92,26 +92,22 @@ function node({ isHeld = true } = {}) {
 it('a reader gets every byte once if it holds the log, and otherwise learns of each gap', async () => {
   const step = fc.oneof(fc.integer({ min: 1, max: 400 }), fc.constantFrom('tick', 'tick', 'read', 'restart'));
   await fc.assert(
-    fc.asyncProperty(
-      fc.boolean(),
-      fc.array(step, { minLength: 10, maxLength: 30 }),
-      async (isHeld, steps) => {
-        const { state, write, tick, read, restartAgent, size, text } = node({ isHeld });
-        for (const each of steps)
-          if (typeof each === 'number') write(each);
-          else await { tick, read: () => read(1), restart: restartAgent }[each]();
-        await read();
-        expect(state.received === state.written).toBe(state.losses === 0);
-        if (isHeld) expect(state.losses).toBe(0);
-        await tick();
-        await tick();
-        expect(size()).toBeLessThanOrEqual(6 * maxBytes);
-        const shown = await text();
-        const kept = shown.replace(/^gantry: .* missing here.*\n/, '');
-        expect(state.written.endsWith(kept)).toBe(true);
-        expect(kept === state.written).toBe(kept === shown);
-      },
-    ),
+    fc.property(fc.boolean(), fc.array(step, { minLength: 10, maxLength: 30 }), async (isHeld, steps) => {
+      const { state, write, tick, read, restartAgent, size, text } = node({ isHeld });
+      for (const each of steps)
+        if (typeof each === 'number') write(each);
+        else await { tick, read: () => read(1), restart: restartAgent }[each]();
+      await read();
+      expect(state.received === state.written).toBe(state.losses === 0);
+      if (isHeld) expect(state.losses).toBe(0);
+      await tick();
+      await tick();
+      expect(size()).toBeLessThanOrEqual(6 * maxBytes);
+      const shown = await text();
+      const kept = shown.replace(/^gantry: .* missing here.*\n/, '');
+      expect(state.written.endsWith(kept)).toBe(true);
+      expect(kept === state.written).toBe(kept === shown);
+    }),
     { numRuns: 40 },
   );
 });

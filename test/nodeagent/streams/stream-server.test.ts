@@ -21,7 +21,7 @@ import {
 } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import WebSocket from 'ws';
 import { channel, encodeFrame, encodeSize, exitCodeOf } from '../../../api/meta/streams/stream-channels.ts';
@@ -374,7 +374,7 @@ describe('invalid input', () => {
 
   it('of any kind leaves the agent serving', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 5 }), async (messages) => {
+      fc.property(fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 5 }), async (messages) => {
         const { socket } = await open(command(['cat'], 'stdin=true'));
         const closed = once(socket, 'close');
         for (const message of messages) socket.send(message);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { sameJson } from '../../../lib/json.ts';
 import { canonicalJson, type Json } from '../../../operations/apply/canonical-json.ts';
@@ -59,8 +59,8 @@ describe('three-way merge', () => {
     expect(threeWayMergePatch(last, wanted, current)).toEqual(patch);
   });
 
-  it('applying twice changes nothing the second time', () => {
-    fc.assert(
+  it('applying twice changes nothing the second time', async () => {
+    await fc.assert(
       fc.property(tree, tree, tree, (last, wanted, current) => {
         const once = applied(last, wanted, current);
         expect(threeWayMergePatch(wanted, wanted, once)).toEqual({});
@@ -68,8 +68,8 @@ describe('three-way merge', () => {
     );
   });
 
-  it('the result contains the desired fields and keeps fields that only other writers set', () => {
-    fc.assert(
+  it('the result contains the desired fields and keeps fields that only other writers set', async () => {
+    await fc.assert(
       fc.property(tree, tree, tree, (last, wanted, current) => {
         const result = applied(last, wanted, current);
         for (const [name, value] of Object.entries(wanted)) {

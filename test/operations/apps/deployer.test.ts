@@ -251,7 +251,7 @@ test.each([
     await deployFirst('', service('old', 'shop:1'));
     await rig.git.push(shop(tag, service('new', 'shop:2')));
     let crashes = 0;
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       let isDead = false;
       const dying = interceptClient(rig.cluster.clientAs(accountOf(namespace)), {
         async call({ verb }, proceed) {

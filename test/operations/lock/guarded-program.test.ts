@@ -22,11 +22,9 @@ describe('a guarded program', needs(linux), () => {
     ['its deadline passes', 'SIGUSR2', 137],
     ['it exits on a forwarded signal', 'SIGHUP', 7],
   ] as const)('leaves no child when %s', async (_when, signal, exitCode) => {
-    const parent = execa(
-      process.execPath,
-      ['--import=tsx', '--input-type=module', '-e', parentScript, stubborn],
-      { reject: false },
-    );
+    const parent = execa(process.execPath, ['--input-type=module', '-e', parentScript, stubborn], {
+      reject: false,
+    });
     await once(parent.stdout, 'data');
     parent.kill(signal);
     // The result arrives only when every process has closed the standard output.

@@ -2,7 +2,7 @@
  * Tests preemption for gangs: capacity is freed for all members at once, within one rack if the gang requires
  * it.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { clearableDomains } from '../../../scheduler/core/gang-domains.ts';
@@ -124,14 +124,14 @@ it('of two gangs that fit only one at a time, the second waits until the first f
   expect(settle(nodes, [], second).places).toEqual({ 'second-0': 'a1', 'second-1': 'a2' });
 });
 
-it('in any cluster, a gang is placed whole in one rack or not at all, and every gang that fits alone eventually runs', () => {
+it('in any cluster, a gang is placed whole in one rack or not at all, and every gang that fits alone eventually runs', async () => {
   const anyGang = fc.record({
     size: fc.integer({ min: 1, max: 3 }),
     priority: fc.constantFrom(100_000, 150_000),
   });
   const anyNode = fc.record({ rack: fc.constantFrom('a', 'b', 'c'), cpu: fc.constantFrom('2', '4') });
   const anyNodes = fc.array(anyNode, { minLength: 3, maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(anyNodes, fc.array(anyGang, { minLength: 2, maxLength: 4 }), (nodes, gangs) => {
       const named = Object.fromEntries(nodes.map((node, at) => [`n${at}`, inRack(node.rack, node.cpu)]));
       const running = nodes.map(({ cpu }, at) => runs(`old-${at}`, `n${at}`, { requests: { cpu } }));

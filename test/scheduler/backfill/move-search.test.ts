@@ -1,5 +1,5 @@
 /** Tests moving long-running services to free capacity for a large task that has been pending for a while. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Job } from '../../../api/kinds/resources.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
@@ -67,9 +67,9 @@ describe('moving tasks to free capacity', () => {
     expect(askIn(fixture, { requests: { memory: '6Gi' }, priority: 100_000 })).toBeUndefined();
   });
 
-  it('leaves the cluster state unchanged, and every task fits after the proposed moves', () => {
+  it('leaves the cluster state unchanged, and every task fits after the proposed moves', async () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 6 }), { minLength: 1, maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(sizes, { minLength: 2, maxLength: 5 }),
         fc.integer({ min: 2, max: 8 }),

@@ -3,7 +3,7 @@
  * Checks that a large task or a gang starts within a bound set by task deadlines, however many small tasks
  * keep the cluster busy.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
@@ -87,8 +87,8 @@ it('a large task starves if no capacity is held for it', () => {
   expect(waitOf([taskOf('large', wholeNode)], { nodes: 4, seed: 1 })).toBeUndefined();
 });
 
-it('a task that needs a whole node starts within twice the longest deadline', () => {
-  fc.assert(
+it('a task that needs a whole node starts within twice the longest deadline', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), fc.nat(1000), (nodes, seed) => {
       expect(waitOf([taskOf('large', wholeNode)], { nodes, seed, movesAfterMs: waitsMs })).toBeLessThan(
         boundMs,
@@ -98,8 +98,8 @@ it('a task that needs a whole node starts within twice the longest deadline', ()
   );
 });
 
-it('a gang that needs several nodes starts within twice the longest deadline', () => {
-  fc.assert(
+it('a gang that needs several nodes starts within twice the longest deadline', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 2, max: 5 }), fc.nat(1000), (nodes, seed) => {
       expect(waitOf(gangOf(nodes - 1), { nodes, seed, movesAfterMs: waitsMs })).toBeLessThan(boundMs);
     }),

@@ -2,7 +2,7 @@
  * Checks that the autoscaler does not flap: under random load on a virtual clock, it provisions machines only
  * for new work.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { AutoscaledCluster, batchTaskOf, poolOf, serviceOf } from './pools.ts';
 
@@ -73,8 +73,8 @@ const event = fc.record({
   quiet: fc.nat({ max: 12 }),
 });
 
-it('a cluster with constant load settles, and does not provision again what it released', () => {
-  fc.assert(
+it('a cluster with constant load settles, and does not provision again what it released', async () => {
+  await fc.assert(
     fc.property(fc.array(event, { minLength: 1, maxLength: 15 }), (events) => {
       const cluster = new SimulatedCluster(poolOf('big', { idleAfterMs: 30_000 }));
       let count = 0;

@@ -3,7 +3,7 @@
  * Checks that the class index makes the same decisions as a scan of all nodes, for any cluster, task and
  * sequence of events.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ResourceList } from '../../../api/meta/quantity.ts';
 import { ClassIndex } from '../../../scheduler/core/class-index.ts';
@@ -174,8 +174,8 @@ function play(
 }
 
 describe('class index', () => {
-  sampled('makes the same decisions as the full scan, including scores and reasons', 300, (numRuns) => {
-    fc.assert(
+  sampled('makes the same decisions as the full scan, including scores and reasons', 300, async (numRuns) => {
+    await fc.assert(
       fc.property(anyScenario, (scenario) => {
         const hashes = [new DecisionHash(), new DecisionHash()];
         play(scenario, new Profile(), (both) => {
@@ -188,8 +188,8 @@ describe('class index', () => {
     );
   });
 
-  it('makes the same decisions for tasks with inter-task affinity and spread constraints', () => {
-    fc.assert(
+  it('makes the same decisions for tasks with inter-task affinity and spread constraints', async () => {
+    await fc.assert(
       fc.property(anyRelatedScenario, (scenario) => {
         play(scenario, new Profile(), (both) => expect(both[1]).toEqual(both[0]));
       }),
@@ -197,7 +197,7 @@ describe('class index', () => {
     );
   });
 
-  it.each([...pluginSets.keys()])('makes the same decisions with the profile %s', (name) => {
+  it.each([...pluginSets.keys()])('makes the same decisions with the profile %s', async (name) => {
     const curve = {
       shape: [
         { utilization: 0, score: 90 },
@@ -205,7 +205,7 @@ describe('class index', () => {
       ],
     };
     const entries = [...pluginSets.get(name)!, { plugin: requestedToCapacityRatio(curve), weight: 2 }];
-    fc.assert(
+    await fc.assert(
       fc.property(anyRelatedScenario, (scenario) => {
         play(scenario, new Profile(entries), (both) => expect(both[1]).toEqual(both[0]));
       }),

@@ -1,7 +1,7 @@
 /**
  * Tests which tasks preemption spares, based on disruption budgets, gangs and the work that would be lost.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PodDisruptionBudget } from '../../../api/kinds/resources.ts';
 import { candidateOn } from '../../../scheduler/core/preemption.ts';
@@ -167,7 +167,7 @@ it('hours of lost work outweigh one more victim, but minutes do not', () => {
   expect(displaced('2029-12-31T23:50:00Z')).toEqual(['n1', 'one']);
 });
 
-it('in any cluster, victims have lower priority, and the chosen node violates the fewest budgets', () => {
+it('in any cluster, victims have lower priority, and the chosen node violates the fewest budgets', async () => {
   const anyRun = fc.record({
     node: fc.nat(3),
     job: fc.constantFrom('a', 'b', 'c'),
@@ -198,7 +198,7 @@ it('in any cluster, victims have lower priority, and the chosen node violates th
       expect(chosen?.violations).toBe(costs.length > 0 ? Math.min(...costs) : undefined);
     },
   );
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 describe('against the API server', () => {

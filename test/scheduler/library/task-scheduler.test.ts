@@ -2,7 +2,7 @@
  * Tests the scheduler library beyond Fenzo's features: reasons, plugins, ports, already running tasks, and
  * that no offer is exceeded.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import examplePlugins from '../../../docs/examples/scheduler-plugins.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
@@ -154,14 +154,14 @@ describe("the library's task scheduler", () => {
     expect(taskScheduler().scheduleOnce([task('a')], offers).assignments[0]?.node).toBe('free');
   });
 
-  it('never assigns more than was offered, or the same offer twice', () => {
+  it('never assigns more than was offered, or the same offer twice', async () => {
     const cpu = fc.integer({ min: 1, max: 40 });
     const step = fc.record({
       tasks: fc.array(cpu, { maxLength: 8 }),
       offers: fc.array(fc.record({ node: fc.integer({ min: 0, max: 4 }), cpu }), { maxLength: 4 }),
       ends: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 8 }), fc.constantFrom(0, 100), (steps, hold) => {
         const scheduler = taskScheduler({ holdOffersSeconds: hold, clock: new VirtualClock() });
         const atHand = new Map<string, number>();

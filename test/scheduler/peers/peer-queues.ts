@@ -41,7 +41,7 @@ export function sharesOf(queues: readonly PeerQueue[]): Record<string, number> {
       return { queue: name, uid: `${name}-${at}`, priority, createdMs: at, ...facts };
     }),
   );
-  for (let isSettled = false; !isSettled; ) {
+  for (let isSettled = false; !isSettled;) {
     const { tasks, reserved } = allocateShares({ queues: terms, jobs });
     const next = jobs.map((job) => {
       const now = tasks.get(job.uid)!;

@@ -1,6 +1,6 @@
 // @module-tag ci
 /** Tests rebalancing: the real scheduler core plans moves on a copy of the cluster. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Job, Node, Task } from '../../../api/kinds/resources.ts';
 import {
@@ -157,8 +157,8 @@ describe('a rebalance', () => {
     ['even'],
   );
 
-  it('terminates on any cluster and never revisits a placement', () => {
-    fc.assert(
+  it('terminates on any cluster and never revisits a placement', async () => {
+    await fc.assert(
       fc.property(
         fc.array(service, { maxLength: 6 }),
         objectives,

@@ -1,5 +1,5 @@
 // @module-tag ci
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { Fragmentation } from '../../../bench/kit/gpu-study/fragmentation.ts';
 import { GpuCluster, isShared } from '../../../bench/kit/gpu-study/gpu-cluster.ts';
@@ -102,8 +102,8 @@ describe('expected fragmentation', () => {
 describe('the study', () => {
   const scored = policyNames.filter((name) => name !== 'Random');
 
-  it.each(scored)('%s places tasks the same with cached scores as with a full scan', (name) => {
-    fc.assert(
+  it.each(scored)('%s places tasks the same with cached scores as with a full scan', async (name) => {
+    await fc.assert(
       fc.property(anyScenario, ({ nodes: gpus, shapes, arrivals: picks }) => {
         const nodes = gpus.map((count, at) => node(`n${at}`, count));
         const known = shapes.map(({ gpus: count, gpuMilli }) => shape(count, gpuMilli));

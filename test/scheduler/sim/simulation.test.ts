@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { samplesAsCsv, samplesAsSvg } from '../../../scheduler/sim/chart.ts';
 import { compactCluster } from '../../../scheduler/sim/compaction.ts';
@@ -112,8 +112,8 @@ describe('a simulation', () => {
     { maxLength: 40 },
   );
 
-  it('is deterministic, overcommits nothing, and places every task that fits an empty node', () => {
-    fc.assert(
+  it('is deterministic, overcommits nothing, and places every task that fits an empty node', async () => {
+    await fc.assert(
       fc.property(anyTrace, (records) => {
         const parsed = () =>
           parseTrace(JSON.stringify(records.map((one) => ({ ...one, memory: '1Gi' }))), 'trace.json');

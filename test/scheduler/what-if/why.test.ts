@@ -1,5 +1,5 @@
 // @module-tag ci
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Node, Task } from '../../../api/kinds/resources.ts';
 import type { Counterfactual } from '../../../scheduler/what-if/counterfactual.ts';
@@ -209,8 +209,8 @@ function applied(
 }
 
 describe('every counterfactual', () => {
-  it('places the task when applied, and computing it does not change the cluster', () => {
-    fc.assert(
+  it('places the task when applied, and computing it does not change the cluster', async () => {
+    await fc.assert(
       fc.property(anyCluster, ({ nodes, running, asked: words }) => {
         const objects = {
           nodes: nodes.map((one, at) => nodeOf(`n${at}`, one)),

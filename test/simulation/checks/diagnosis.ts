@@ -37,7 +37,7 @@ export async function scoreDiagnosis(world: World, users: Users, name: string): 
   const serving = (app: string) =>
     workloads(world).find(({ object }) => object.metadata.name === app)?.serving[0];
   const recovers = async (): Promise<boolean> => {
-    for (const deadlineMs = kernel.nowMs + 400_000; !serving('front') && kernel.nowMs < deadlineMs; )
+    for (const deadlineMs = kernel.nowMs + 400_000; !serving('front') && kernel.nowMs < deadlineMs;)
       await delay(5000);
     return serving('front') !== undefined;
   };

@@ -9,13 +9,7 @@ import type { Served } from '../world/network.ts';
 import type { World } from '../world/world.ts';
 
 export type Measure =
-  | 'writes'
-  | 'conflicts'
-  | 'empty writes'
-  | 'reads'
-  | 'reconciles'
-  | 'deliveries'
-  | 'slice changes';
+  'writes' | 'conflicts' | 'empty writes' | 'reads' | 'reconciles' | 'deliveries' | 'slice changes';
 
 function count(measure: Measure, detail: string): void {
   trace.count(`${measure}: ${detail}`);

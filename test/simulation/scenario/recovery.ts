@@ -29,7 +29,7 @@ export async function recover(world: World, users: Users): Promise<void> {
   // A node pool acts only after a machine has been idle for a minute.
   const neededRounds = () =>
     world.machines.some(({ labels, isGone }) => labels['pool'] && !isGone) ? 10 : 2;
-  for (let settledRounds = 0; settledRounds < neededRounds(); ) {
+  for (let settledRounds = 0; settledRounds < neededRounds();) {
     await delay(10_000);
     const commands = await duties(world, users);
     for (const command of commands) await users.run('admin', `gantry ${command}`);

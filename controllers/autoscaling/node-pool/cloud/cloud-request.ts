@@ -50,7 +50,7 @@ export async function allPages<T, Cursor>(
 ): Promise<T[]> {
   const all: T[] = [];
   const seen = new Set<Cursor>();
-  for (let cursor: Cursor | undefined; ; ) {
+  for (let cursor: Cursor | undefined; ;) {
     const { items, next } = await pageAt(cursor);
     all.push(...items);
     if (next === undefined) return all;

@@ -81,7 +81,9 @@ async function serverOf(client: Client): Promise<{ server: SmtpServer; from: str
       `${where} not found; create it with the keys "url" and "from" to configure the mail server`,
     );
   });
-  const { url = '', from = '', 'ca.crt': ca = '' } = decodeSecretValues(secret);
+  const { url = '', from: sender = '', 'ca.crt': ca = '' } = decodeSecretValues(secret);
+  // A value from an env file keeps its quotes, which nodemailer refuses.
+  const from = sender.replace(/^"([^"]*)"\s*$/, '$1');
   const server = parseSmtpUrl(url);
   if (!server)
     throw new ApiError(

@@ -5,7 +5,6 @@
 import type { Notification } from '../../../../api/kinds/alerts/notify.ts';
 import { type Receiver, shortHash } from '../../../../api/kinds/alerts/receiver.ts';
 import { defaultNamespace } from '../../../../api/kinds/names.ts';
-import { groupBy } from '../../../../lib/group-by.ts';
 import { someNames } from '../../../../lib/name-list.ts';
 import { counted } from '../../../../lib/plural.ts';
 import type { AlertingObject } from '../decide.ts';
@@ -68,7 +67,7 @@ export function buildAlertMessage(
 ): AlertMessage {
   const alarms = (alertmanager ? all : all.slice(0, maxListed)).map(fieldsOf);
   const id = shortHash(all.map(({ notification }) => notification.id).sort());
-  const parts = [...groupBy(all, ({ cause }) => cause)].map(([cause, same]) => {
+  const parts = [...Map.groupBy(all, ({ cause }) => cause)].map(([cause, same]) => {
     if (cause) return describeCause(cause, same);
     return same.length === 1 ? describeOne(fieldsOf(same[0]!)) : describeMany(same);
   });
@@ -145,7 +144,7 @@ function describeMany(all: readonly ObjectNotification[]): MessageText {
 
 /** Says what happened, once for all objects with the same message. */
 function detailsOf(all: readonly ObjectNotification[]): string[] {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     all,
     ({ notification }) => (notification.message || notification.reason).split('\n', 1)[0],
   );

@@ -24,7 +24,6 @@ import {
 } from '../../../../client/controller.ts';
 import type { AddressGuardOptions } from '../../../../lib/address-guard.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { groupBy } from '../../../../lib/group-by.ts';
 import { RecentMap } from '../../../../lib/recent-map.ts';
 import { sanitizeOutput } from '../../../autoscaling/node-pool/provider/request.ts';
 import { isWritten } from '../../../toolkit/ignoring-changes.ts';
@@ -270,7 +269,7 @@ async function store(
   from: Notification['state'],
   client: Client,
 ): Promise<void> {
-  const groups = groupBy(changed, ({ object }) => object).entries();
+  const groups = Map.groupBy(changed, ({ object }) => object).entries();
   const write = async (): Promise<void> => {
     for (const [object, own] of groups)
       await updateNotifications(object, client, (stored) => {
@@ -293,7 +292,7 @@ async function updateNotifications(
   change: (stored: Notification) => Notification,
 ): Promise<void> {
   const resource = kinds.find(({ kind }) => kind === object.kind)!;
-  for (let live: AlertingObject | undefined = object; live && live.metadata.uid === object.metadata.uid; ) {
+  for (let live: AlertingObject | undefined = object; live && live.metadata.uid === object.metadata.uid;) {
     const notifications: Notification[] = (live.status.notifications ?? []).map(change);
     const next: AlertingObject = { ...live, status: { ...live.status, notifications } };
     if (await isWritten(() => client.updateStatus(resource, next))) return;

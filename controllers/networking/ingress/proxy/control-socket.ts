@@ -30,7 +30,7 @@ export function createCommandSender(clock: Clock): SendCommand {
       };
       const timer = clock.after(timeoutMs, () => fail('timed out waiting for a response'));
       socket.on('error', ({ message }) => fail(message));
-      socket.on('data', (part) => parts.push(part));
+      socket.on('data', (part: Buffer) => parts.push(part));
       socket.on('close', () => {
         timer.cancel();
         resolve(Buffer.concat(parts).toString().trim());

@@ -12,7 +12,6 @@
  *
  * Invariant: if an entry is missing or the picked server is down, the request goes to a server without a share.
  */
-import { groupBy } from '../../../../lib/group-by.ts';
 import type { Routes } from '../routes.ts';
 import type { ProxyPaths } from './layout.ts';
 
@@ -28,7 +27,7 @@ export function shareEntries(
     const limited = [...servers].filter(([, { share }]) => share !== undefined);
     if (limited.length === 0) continue;
     const key = nameOf(backend);
-    const pools = [...groupBy(limited, ([, { share = 0 }]) => share)].map(([share, members], pool) => {
+    const pools = [...Map.groupBy(limited, ([, { share = 0 }]) => share)].map(([share, members], pool) => {
       for (const [at, [name]] of members.entries()) entries.set(`${key}/${pool}/${at}`, name);
       // Round down. Adding 1e-3 keeps a floating-point error from turning 50,000 into 49,999.
       return `${Math.floor(whole * share * members.length + 1e-3)}:${members.length}`;

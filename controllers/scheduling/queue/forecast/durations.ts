@@ -11,7 +11,6 @@ import {
 import type { Job, Task } from '../../../../api/kinds/resources.ts';
 import type { RunLimits } from '../../../../api/kinds/scheduling/run-limits.ts';
 import { isTerminal } from '../../../../api/kinds/tasks/task-phase.ts';
-import { groupBy } from '../../../../lib/group-by.ts';
 import { taskLimitMs } from '../run-times.ts';
 
 const never = Number.POSITIVE_INFINITY;
@@ -38,7 +37,7 @@ export class Durations {
   constructor(jobs: readonly Job[], tasksOf: (job: Job) => readonly Task[]) {
     this.#tasksOf = tasksOf;
     const experienced = jobs.filter(({ status }) => (status.succeeded ?? 0) > 0);
-    this.#similar = groupBy(experienced, programOf);
+    this.#similar = Map.groupBy(experienced, programOf);
   }
 
   /** Returns the work of a job that has `admitted` tasks and would run `wanted` tasks at once. */

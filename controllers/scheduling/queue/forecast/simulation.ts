@@ -6,7 +6,6 @@
  */
 import { averageAfter } from '../../../../api/kinds/scheduling/queue-borrowing.ts';
 import { addAmounts, type ResourceAmounts } from '../../../../api/meta/quantity.ts';
-import { groupBy } from '../../../../lib/group-by.ts';
 import { allocateShares } from '../fair-share.ts';
 import { Ledger, type QueueTerms } from '../ledger.ts';
 import { type Applicant, type Ending, type Leftover, runMsOf } from '../shares.ts';
@@ -93,7 +92,7 @@ class Simulation {
     for (const { queue, requests } of this.#usage()) this.#ledger.charge({ name: queue }, requests, 1);
     const unfinished = all.filter(({ tasksLeft }) => tasksLeft > 0);
     for (const progress of unfinished) if (progress.job.isAsked) this.#unstarted.add(progress);
-    this.#lines = [...groupBy(unfinished, ({ job }) => job.applicant.queue).values()];
+    this.#lines = [...Map.groupBy(unfinished, ({ job }) => job.applicant.queue).values()];
     this.#ends = all
       .flatMap((progress) => {
         const { applicant, endsMs } = progress.job;

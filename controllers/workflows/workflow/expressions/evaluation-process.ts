@@ -47,10 +47,10 @@ export function evaluationProcess(args: readonly string[]): Evaluator {
         buffer: false,
         reject: false,
       }));
-      child.ref();
+      child.nodeChildProcess.ref();
       const result = await exchange(child, request);
       if (result) {
-        child.unref();
+        child.nodeChildProcess.unref();
         idle = backgroundClock.after(idleMs, stop);
         return result;
       }

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ApiError } from '../../../../api/meta/api-error.ts';
 import {
@@ -23,8 +23,8 @@ import { reasonOf } from '../../../reason-of.ts';
 const bytes = (text: string): Buffer => Buffer.from(text);
 
 describe('a frame', () => {
-  it('consists of a channel number and a payload', () => {
-    fc.assert(
+  it('consists of a channel number and a payload', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 255 }), fc.uint8Array({ maxLength: 200 }), (number, payload) => {
         const frame = decodeFrame(encodeFrame(number, payload), true);
         expect(frame.channel).toBe(number);
@@ -71,8 +71,8 @@ describe('a terminal size', () => {
     expect(reasonOf(() => decodeSize(bytes(text))).reason).toBe('BadRequest');
   });
 
-  it('is either decoded to integers or rejected, for any input', () => {
-    fc.assert(
+  it('is either decoded to integers or rejected, for any input', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.json().map(bytes), fc.uint8Array().map(Buffer.from)), (payload) => {
         try {
           const { columns, rows } = decodeSize(payload as Buffer);
@@ -146,8 +146,8 @@ describe('an exec request', () => {
     expect(reasonOf(() => execRequestOf(new URLSearchParams(query))).reason).toBe('BadRequest');
   });
 
-  it('survives a round trip through a query string', () => {
-    fc.assert(
+  it('survives a round trip through a query string', async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.string({ unit: 'grapheme' }).filter((word) => word !== '' && !word.includes('\0')),

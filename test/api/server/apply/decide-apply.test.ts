@@ -1,5 +1,5 @@
 // @module-tag ci
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
 import { decideApply, finalizeOwners, mergeInto } from '../../../../api/server/apply/apply.ts';
@@ -90,8 +90,8 @@ function sorted(value: unknown): unknown {
 
 describe('for any sequence of applies', () => {
   const holds = (name: string, property: (live: AnyObject, configuration: Configuration) => void): void => {
-    test(name, () => {
-      fc.assert(
+    test(name, async () => {
+      await fc.assert(
         fc.property(steps, configurations, (before, configuration) =>
           property(afterSteps(before), configuration),
         ),
@@ -132,8 +132,8 @@ describe('for any sequence of applies', () => {
     }
   });
 
-  test('the order of independent managers does not matter', () => {
-    fc.assert(
+  test('the order of independent managers does not matter', async () => {
+    await fc.assert(
       fc.property(configurations, configurations, (one, other) => {
         const independent = Object.keys(intersection(fieldsOf(schema, one), fieldsOf(schema, other)));
         fc.pre(independent.length === 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeJson, maxBodyBytes } from '../../../../api/server/http/decode-body.ts';
 import { reasonOf } from '../../../reason-of.ts';
@@ -89,12 +89,12 @@ describe('decodeJson accepts', () => {
     expect(({} as Record<string, unknown>)['polluted']).toBeUndefined();
   });
 
-  test('every JSON object round-trips unchanged', () => {
+  test('every JSON object round-trips unchanged', async () => {
     const members = fc.dictionary(
       fc.string().filter((key) => key !== '__proto__' && !/\p{Surrogate}/u.test(key)),
-      fc.jsonValue({ maxDepth: 5, noUnicodeString: true }),
+      fc.jsonValue({ maxDepth: 5 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(members, (value) => {
         const text = JSON.stringify(value);
         fc.pre(!text.includes('__proto__') && !/\d{16}|e\+/.test(text));

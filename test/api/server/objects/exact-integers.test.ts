@@ -1,5 +1,5 @@
 /** 64-bit integers keep every digit. The tests read and write text, because JSON.parse would round them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { markIntegers, unmarkIntegers } from '../../../../api/meta/exact-integers.ts';
 import { storedFormHeader } from '../../../../api/meta/stored-form.ts';
@@ -183,9 +183,9 @@ it('`gantry apply` sends the digits of a manifest', () => {
   expect(unmarkIntegers(JSON.stringify(manifest!.object))).toContain(`"id":${odd}`);
 });
 
-it('any 64-bit integer keeps its digits, and any text stays text', () => {
+it('any 64-bit integer keeps its digits, and any text stays text', async () => {
   const texts = fc.oneof(fc.string(), fc.constantFrom(`\\ud800${odd}`, `"\\ud800${odd}"`, odd, `"${odd}`));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), texts, (integer, text) => {
       const json = `[${integer},${JSON.stringify(text)},0.1234567890123456]`;
       expect(unmarkIntegers(JSON.stringify(JSON.parse(markIntegers(json))))).toBe(json);

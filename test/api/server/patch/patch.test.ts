@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { anyKind } from '../../../../api/kinds/define-kind.ts';
 import { jobKind } from '../../../../api/kinds/jobs/job.ts';
@@ -51,8 +51,8 @@ describe('a merge patch', () => {
     expect(mergePatch(target, patch)).toEqual(result);
   });
 
-  test('does not mutate its target and is idempotent', () => {
-    fc.assert(
+  test('does not mutate its target and is idempotent', async () => {
+    await fc.assert(
       fc.property(
         fc.dictionary(fc.string(), fc.jsonValue()),
         fc.dictionary(fc.string(), fc.jsonValue()),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { scalarTypes } from '../../../../api/kinds/protobuf/notation.ts';
 import { message, type ProtobufField, readMessage } from '../../../../api/meta/protobuf-wire.ts';
@@ -321,8 +321,8 @@ describe('a protobuf body', () => {
     expect(reasonOf(() => decodeProtobuf(bytes)).reason).toBe(reason);
   });
 
-  test('is decoded or rejected cleanly for arbitrary bytes', () => {
-    fc.assert(
+  test('is decoded or rejected cleanly for arbitrary bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
         const bytes = body('v1', 'ConfigMap', []);
         try {
@@ -335,12 +335,12 @@ describe('a protobuf body', () => {
     );
   });
 
-  test('round-trips through the writer and the reader', () => {
+  test('round-trips through the writer and the reader', async () => {
     const field = fc.tuple(
       fc.integer({ min: 1, max: 1000 }),
       fc.string().map((text) => Buffer.from(text)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(field), (fields) => {
         const read = readMessage(message(fields)).map(({ number, value }) => [number, value]);
         expect(read).toEqual(fields);

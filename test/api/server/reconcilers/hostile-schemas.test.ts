@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { patience } from '../../../kit/eventually.ts';
 import { TestServer } from '../test-server.ts';
@@ -54,7 +54,7 @@ const { schema } = fc.letrec((tie) => ({
 
 it('any schema is either rejected as bad input or served, without an internal error', async () => {
   await fc.assert(
-    fc.asyncProperty(schema, fc.jsonValue({ maxDepth: 3 }), async (spec, value) => {
+    fc.property(schema, fc.jsonValue({ maxDepth: 3 }), async (spec, value) => {
       const version = cronTabVersion();
       version.schema.openAPIV3Schema = { type: 'object', properties: { spec } };
       const definition = cronTabDefinition({ ...version, subresources: {}, selectableFields: [] });

@@ -1,7 +1,7 @@
 // @module-tag ci
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { builtinKinds } from '../../../../api/kinds/registry.ts';
@@ -43,7 +43,7 @@ describe('the fast validity check', () => {
     }
   });
 
-  it('accepts nothing that ajv rejects', () => {
+  it('accepts nothing that ajv rejects', async () => {
     const validators = new Map(
       [...new Set(samples.map(({ schema }) => schema.json))].map((json) => [json, ajvOf(json)]),
     );
@@ -53,7 +53,7 @@ describe('the fast validity check', () => {
       fc.string({ maxLength: 80, unit: 'grapheme' }),
     );
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...samples), fc.nat(), values, ({ object, schema }, place, value) => {
         const draft = structuredClone(object);
         replaceAt(draft, place, value);

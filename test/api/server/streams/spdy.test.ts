@@ -1,6 +1,6 @@
 /** SPDY/3.1 over an in-memory connection: valid use, protocol violations and malformed input. */
 import { type Duplex, duplexPair } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeData, SpdyFrames } from '../../../../api/meta/streams/spdy-frames.ts';
 import { SpdyHeaderWriter } from '../../../../api/meta/streams/spdy-header-writer.ts';
@@ -200,7 +200,7 @@ describe('a SPDY connection', () => {
       .map(([at, noise]) => Buffer.concat([whole.subarray(0, at), noise, whole.subarray(at)]));
     const garbage = fc.uint8Array({ maxLength: 200 }).map((bytes) => Buffer.from(bytes));
     await fc.assert(
-      fc.asyncProperty(fc.oneof(cut, garbage), fc.nat(50), async (bytes, piece) => {
+      fc.property(fc.oneof(cut, garbage), fc.nat(50), async (bytes, piece) => {
         const { client, served } = connect();
         for (let at = 0; at < bytes.length; at += piece + 1)
           client.socket.write(bytes.subarray(at, at + piece + 1));

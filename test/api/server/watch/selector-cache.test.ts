@@ -1,6 +1,6 @@
 /** The incrementally updated selector cache returns the same objects as a full scan. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { taskKind } from '../../../../api/kinds/tasks/task.ts';
 import { CachedObject } from '../../../../api/server/objects/cached-object.ts';
@@ -46,8 +46,8 @@ const step = fc.oneof(
   },
 );
 
-test('a cached selection equals a full scan after any changes and partial reads', () => {
-  fc.assert(
+test('a cached selection equals a full scan after any changes and partial reads', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
       const cache = new KindCache(0);
       for (const one of steps) {

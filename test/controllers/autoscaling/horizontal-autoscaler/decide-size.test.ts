@@ -1,6 +1,6 @@
 // @module-tag ci
 /** Tests how many tasks a job with `spec.scale` gets. The tests pass the time explicitly. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { desiredTaskCount } from '../../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../../api/kinds/resources.ts';
@@ -140,13 +140,13 @@ describe('an autoscaled job', () => {
     expect(sizes).toEqual([2, 6, 2]);
   });
 
-  it('does not flap when its metrics are noisy, missing or extreme', () => {
+  it('does not flap when its metrics are noisy, missing or extreme', async () => {
     const noise = fc.oneof(
       fc.integer({ min: 1, max: 12 }),
       fc.constantFrom(0, 1e9, Number.POSITIVE_INFINITY),
       fc.constant('unknown' as const),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(noise, { minLength: 240, maxLength: 240 }), (asked) => {
         const histories = new Histories();
         let job = jobOf({ max: 10 }, { scale: { replicas: 3 } });

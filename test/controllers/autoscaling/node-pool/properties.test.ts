@@ -4,7 +4,7 @@
  * steps. A node with tasks is never deprovisioned, the pool never exceeds its maximum size, and it reaches
  * its desired size once the faults stop.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { newPool, PoolWorld, taskOn } from './world.ts';
 
@@ -143,8 +143,8 @@ class History {
   }
 }
 
-test('an unreliable provider never causes a node in use to be deprovisioned, and the pool recovers', () => {
-  fc.assert(
+test('an unreliable provider never causes a node in use to be deprovisioned, and the pool recovers', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const history = new History();
       history.world.want(3);

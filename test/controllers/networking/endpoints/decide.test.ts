@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { EndpointSlice, Service, Task } from '../../../../api/kinds/resources.ts';
 import {
@@ -241,11 +241,11 @@ describe('slices', () => {
     expect(namesIn(settled([task('a')], [slice, twin]))).toEqual(['a']);
   });
 
-  test('converge on exactly the desired endpoints after any sequence of changes', () => {
+  test('converge on exactly the desired endpoints after any sequence of changes', async () => {
     const history = fc.array(fc.uniqueArray(fc.integer({ min: 0, max: 260 }), { maxLength: 260 }), {
       maxLength: 6,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(history, (steps) => {
         let slices: EndpointSlice[] = [];
         for (const step of steps) {

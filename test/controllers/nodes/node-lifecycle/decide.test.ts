@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Lease, Task } from '../../../../api/kinds/resources.ts';
 import { decideNodes, type LifecycleState } from '../../../../controllers/nodes/node-lifecycle/decide.ts';
@@ -203,9 +203,9 @@ test.each([
   expect(zoneStateOf(count, defaultRates)).toBe(state);
 });
 
-test('nodes are never declared lost faster than the rate limit, or while all nodes are down', () => {
+test('nodes are never declared lost faster than the rate limit, or while all nodes are down', async () => {
   const outage = fc.record({ node: fc.nat(5), isUp: fc.boolean(), seconds: fc.nat(40) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(outage, { maxLength: 30 }), (outages) => {
       const fleet = oneZone(6);
       fleet.run(30);

@@ -1,5 +1,5 @@
 /** Tests that short work uses the capacity that a queue keeps for a starving job, and never delays that job. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { replayInQueue } from '../../../../bench/kit/batch-trace/queue-replay.ts';
 import { replayInOrder } from '../../../../bench/kit/batch-trace/reference-policies.ts';
@@ -114,10 +114,10 @@ test("freed capacity is kept for a queue's larger tasks while its share is the s
   expect([small, large]).toEqual([8, 2]);
 });
 
-test('whatever arrives later, the job at the head starts no later than it would alone', () => {
+test('whatever arrives later, the job at the head starts no later than it would alone', async () => {
   const job = fc.record({ size: fc.integer({ min: 1, max: 8 }), seconds: fc.integer({ min: 1, max: 60 }) });
   const jobs = fc.array(job, { minLength: 1, maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(jobs, jobs, (earlier, later) => {
       const startOfHead = (others: typeof later): number => {
         const model = limited(8);

@@ -5,7 +5,7 @@
  */
 
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, test, vi } from 'vitest';
 import { allocateShares } from '../../../../controllers/scheduling/queue/fair-share.ts';
 import { Ledger, type QueueTerms } from '../../../../controllers/scheduling/queue/ledger.ts';
@@ -288,7 +288,7 @@ const world = fc.record({
     }),
     { maxLength: 10 },
   ),
-  ends: fc.infiniteStream(fc.nat(3)),
+  ends: fc.iterator(fc.nat(3), { minLength: Number.POSITIVE_INFINITY }),
 });
 
 /** The iteration at which some queues change their guarantees and limits. */
@@ -297,8 +297,8 @@ const changeAt = 20;
 sampled(
   'no limit is exceeded while jobs arrive, and every queue eventually gets its fair share',
   500,
-  (numRuns) => {
-    fc.assert(
+  async (numRuns) => {
+    await fc.assert(
       fc.property(world, ({ queues: all, jobs: drafts, ends }) => {
         let queues = all.map(({ first }, index) => queue(`q${index}`, first));
         const states = drafts.map(({ queue: at, ...draft }, index) => ({

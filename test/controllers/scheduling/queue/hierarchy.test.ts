@@ -1,6 +1,6 @@
 // @module-tag ci
 /** Tests the admission algorithm with a hierarchy of queues, past usage and starving jobs. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { allocateShares } from '../../../../controllers/scheduling/queue/fair-share.ts';
 import { Ledger, type QueueTerms } from '../../../../controllers/scheduling/queue/ledger.ts';
@@ -223,11 +223,11 @@ const world = fc.record({
     { maxLength: 10, size: 'max' },
   ),
   preventsStarvation: fc.boolean(),
-  noise: fc.infiniteStream(fc.nat(3)),
+  noise: fc.iterator(fc.nat(3), { minLength: Number.POSITIVE_INFINITY }),
 });
 
-test('no subtree exceeds its limit, and preemption ends, while queues move and past usage changes', () => {
-  fc.assert(
+test('no subtree exceeds its limit, and preemption ends, while queues move and past usage changes', async () => {
+  await fc.assert(
     fc.property(world, ({ queues: drafts, jobs: arrivals, preventsStarvation, noise }) => {
       const random = (): number => noise.next().value ?? 1;
       const queuesAt = (turn: number): QueueTerms[] =>

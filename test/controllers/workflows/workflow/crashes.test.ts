@@ -3,7 +3,7 @@
  * Runs random workflows to their end and retries them, once undisturbed and once with crashes, lost responses
  * and stale caches. Both runs must start the same jobs, each only after its predecessors, with the same result.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Job } from '../../../../api/kinds/resources.ts';
 import { isWorkflowFinished } from '../../../../api/kinds/workflows/workflow-state.ts';
@@ -120,7 +120,7 @@ test('crashes and stale caches change neither the result of a workflow nor the j
     padding: fc.constantFrom(0, 0, 100),
   });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       scenarios,
       fc.array(disturbances, { minLength: 15, maxLength: 30 }),
       async (scenario, faults) => {

@@ -41,7 +41,7 @@ test('a result that doubles is refused for its size before it is built', () => {
 });
 
 describe('the evaluation process', () => {
-  const args = ['--import', 'tsx', 'controllers/workflows/workflow/expressions/main.ts'];
+  const args = ['controllers/workflows/workflow/expressions/main.ts'];
 
   test('fails only the request that exhausts its memory', async () => {
     const evaluate = evaluationProcess(['--max-old-space-size=64', ...args]);

@@ -1,6 +1,6 @@
 // @module-tag ci
 /** Tests that a value passes through a workflow unchanged, or is refused with a message. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Backfill, CronWorkflow, Workflow, WorkflowTemplate } from '../../../../api/kinds/resources.ts';
 import { checkOutputs } from '../../../../api/kinds/tasks/output-values.ts';
@@ -60,8 +60,8 @@ function evaluate(source: string, json = '0', forEach?: string): string {
   return 'rows' in result ? result.rows.map((row) => row.slice(1, -1)).join(' ') : result.problem;
 }
 
-test('an expression returns any JSON value unchanged, also as an item and in a literal', () => {
-  fc.assert(
+test('an expression returns any JSON value unchanged, also as an item and in a literal', async () => {
+  await fc.assert(
     fc.property(fc.oneof(values, fc.jsonValue()), (value) => {
       const json = JSON.stringify([value]);
       expect(JSON.parse(evaluate('parameters.p', json))).toEqual(JSON.parse(json));
@@ -195,7 +195,7 @@ describe('in a cluster', () => {
         [{ a: null, b: {}, c: [], constructor: '' }],
       ];
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           values.filter((value) => value !== null),
           async (value) => {
             expect(await pass(typeOf(value), value)).toStrictEqual(value);

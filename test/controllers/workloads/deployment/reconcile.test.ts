@@ -90,7 +90,7 @@ const uids = async () => (await pods()).map(({ metadata }) => metadata.uid);
 const quiet = () => settle(cluster.clock, [runtime], { quietMs: 1000 });
 /** Runs the node agents until nothing changes, and returns the images of the pods. */
 async function steadyImages() {
-  for (let before = ''; ; ) {
+  for (let before = ''; ;) {
     await quiet();
     const now = JSON.stringify(await pods());
     if (now === before) return imagesOf(await pods());

@@ -4,7 +4,7 @@
  * changes at any time, and the controller reads stale caches and crashes between any two writes (the fault
  * modes of Sieve).
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Job, Node, Task } from '../../../../api/kinds/resources.ts';
 import { disconnectedCondition, isServing, isTerminal } from '../../../../api/kinds/tasks/task-phase.ts';
@@ -172,8 +172,8 @@ function batch(): World {
 sampled(
   'a service converges to one live task of the current template per index after any history',
   300,
-  (numRuns) => {
-    fc.assert(
+  async (numRuns) => {
+    await fc.assert(
       fc.property(steps, update, (history, limits) => {
         const world = service(limits);
         play(world, history, () => {});
@@ -190,8 +190,8 @@ sampled(
   },
 );
 
-sampled('a move never deletes the last serving task of an index', 300, (numRuns) => {
-  fc.assert(
+sampled('a move never deletes the last serving task of an index', 300, async (numRuns) => {
+  await fc.assert(
     fc.property(steps, update, (history, limits) => {
       const world = service(limits);
       let written = 0;
@@ -211,13 +211,13 @@ sampled('a move never deletes the last serving task of an index', 300, (numRuns)
   );
 });
 
-sampled('a PerNode job converges to one live task on every node after any history', 300, (numRuns) => {
+sampled('a PerNode job converges to one live task on every node after any history', 300, async (numRuns) => {
   const states = fc.array(fc.nat(9), { minLength: 5, maxLength: 5 });
   const change = fc.record({ type: fc.constant('nodes' as const), states });
   const anySteps = fc.array(fc.oneof({ weight: 4, arbitrary: step }, { weight: 1, arbitrary: change }), {
     maxLength: 80,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(anySteps, update, (history, limits) => {
       const world = new World(newJob({ type: 'PerNode', update: limits }));
       world.nodes = nodesOf([3, 3, 3, 3, 3]);
@@ -232,9 +232,9 @@ sampled('a PerNode job converges to one live task on every node after any histor
   );
 });
 
-sampled('a canary rollout changes only the canaries until it is promoted', 300, (numRuns) => {
+sampled('a canary rollout changes only the canaries until it is promoted', 300, async (numRuns) => {
   const held = steps.map((history) => history.filter(({ type }) => type !== 'template'));
-  fc.assert(
+  await fc.assert(
     fc.property(held, update, fc.integer({ min: 1, max: 3 }), (history, limits, canary) => {
       const world = service({ ...limits, canary });
       heal(world);
@@ -257,8 +257,8 @@ sampled('a canary rollout changes only the canaries until it is promoted', 300, 
   );
 });
 
-sampled('a batch job runs every index to success exactly once after any history', 300, (numRuns) => {
-  fc.assert(
+sampled('a batch job runs every index to success exactly once after any history', 300, async (numRuns) => {
+  await fc.assert(
     fc.property(steps, (history) => {
       const world = batch();
       play(world, history, () => {});
@@ -274,8 +274,8 @@ sampled('a batch job runs every index to success exactly once after any history'
 sampled(
   'an AtMostOnce job never creates a task while another of its index may be running, and never reuses an attempt number',
   300,
-  (numRuns) => {
-    fc.assert(
+  async (numRuns) => {
+    await fc.assert(
       fc.property(steps, (history) => {
         const world = new World(newJob({ type: 'Service', replicas: 4, runPolicy: 'AtMostOnce' }));
         const attempts = new Map<number, number>();
@@ -300,8 +300,8 @@ sampled(
   },
 );
 
-test('a reconcile adds a second live task to an index only to surge', () => {
-  fc.assert(
+test('a reconcile adds a second live task to an index only to surge', async () => {
+  await fc.assert(
     fc.property(steps, update, (history, limits) => {
       const world = service(limits);
       play(world, history, (before, after) => {
@@ -315,7 +315,7 @@ test('a reconcile adds a second live task to an index only to surge', () => {
     }),
     { numRuns: 300 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (history) => {
       play(batch(), history, (_before, after) => {
         for (const [, count] of perIndex(after)) expect(count).toBe(1);
@@ -325,8 +325,8 @@ test('a reconcile adds a second live task to an index only to surge', () => {
   );
 });
 
-sampled("a reconcile never raises a batch job's live tasks above its parallelism", 200, (numRuns) => {
-  fc.assert(
+sampled("a reconcile never raises a batch job's live tasks above its parallelism", 200, async (numRuns) => {
+  await fc.assert(
     fc.property(steps, (history) => {
       play(batch(), history, (before, after) => {
         const allowed = Math.max(after.job.spec.parallelism ?? 0, before.live.length);
@@ -340,9 +340,9 @@ sampled("a reconcile never raises a batch job's live tasks above its parallelism
 sampled(
   'a queued job never has more tasks than its queue accounts for, however its admission changes',
   500,
-  (numRuns) => {
+  async (numRuns) => {
     const turn = fc.record({ step, admitted: fc.option(fc.nat(6)) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(turn, { maxLength: 80 }), update, fc.boolean(), (history, limits, isService) => {
         const world = isService ? service(limits) : batch();
         world.apply((spec) => ({ ...spec, queue: 'q' }));
@@ -370,8 +370,8 @@ function expectAvailable(before: World, after: World): void {
   expect(is.serving).toBeGreaterThanOrEqual(Math.min(was.serving, floor));
 }
 
-sampled('no reconcile reduces availability below what maxUnavailable allows', 500, (numRuns) => {
-  fc.assert(
+sampled('no reconcile reduces availability below what maxUnavailable allows', 500, async (numRuns) => {
+  await fc.assert(
     fc.property(steps, update, (history, limits) => play(service(limits), history, expectAvailable)),
     { numRuns },
   );
@@ -380,9 +380,9 @@ sampled('no reconcile reduces availability below what maxUnavailable allows', 50
 sampled(
   'no reconcile violates maxUnavailable in a queue that admits all replicas but only sometimes a surge',
   500,
-  (numRuns) => {
+  async (numRuns) => {
     const turn = fc.record({ step, more: fc.nat(2) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(turn, { maxLength: 80 }), update, (history, limits) => {
         const world = service(limits);
         world.apply((spec) => ({ ...spec, queue: 'q' }));
@@ -396,8 +396,8 @@ sampled(
   },
 );
 
-sampled('reconciling an unchanged state writes nothing', 300, (numRuns) => {
-  fc.assert(
+sampled('reconciling an unchanged state writes nothing', 300, async (numRuns) => {
+  await fc.assert(
     fc.property(steps, update, fc.boolean(), (history, limits, isService) => {
       const world = isService ? service(limits) : batch();
       play(world, history, () => {});
@@ -416,8 +416,8 @@ sampled('reconciling an unchanged state writes nothing', 300, (numRuns) => {
 sampled(
   "a new task's attempt number is one above the highest existing attempt of its index",
   200,
-  (numRuns) => {
-    fc.assert(
+  async (numRuns) => {
+    await fc.assert(
       fc.property(steps, update, (history, limits) => {
         const world = service(limits);
         play(world, history, (before, after) => {

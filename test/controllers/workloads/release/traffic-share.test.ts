@@ -1,6 +1,6 @@
 // @module-tag ci
 /** Tests that a new version gets its share of the traffic and no more, on seeded random inputs. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Job, Service, Task } from '../../../../api/kinds/resources.ts';
 import { trafficShareHint } from '../../../../api/kinds/services/traffic-share.ts';
@@ -39,8 +39,8 @@ function slicesOf({ stable, canaries, percent, isExact }: Split) {
   return [slice(endpoints(1, stable, {})), slice(endpoints(2, canaries, { hints }))];
 }
 
-test('proxies and nodes give the exact share at any number of endpoints, and DNS gives no more', () => {
-  fc.assert(
+test('proxies and nodes give the exact share at any number of endpoints, and DNS gives no more', async () => {
+  await fc.assert(
     fc.property(splits, (split) => {
       const { stable, canaries, percent, isExact } = split;
       const { dns, ...weighted } = sharesOf(slicesOf(split), isCanary);
@@ -55,7 +55,7 @@ test('proxies and nodes give the exact share at any number of endpoints, and DNS
   );
 });
 
-test('between the commands that change a running HAProxy, it balances requests over stable servers only', () => {
+test('between the commands that change a running HAProxy, it balances requests over stable servers only', async () => {
   const web = service('web', {});
   const routesOf = (split: Split): Routes => {
     const { servers } = resolveBackend(web, { name: 'web', port: { number: 80 } }, () => slicesOf(split));
@@ -75,7 +75,7 @@ test('between the commands that change a running HAProxy, it balances requests o
     stable: 1 + (split.stable % 6),
     canaries: split.canaries % 6,
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(small, small, (before, after) => {
       const [from, to] = [routesOf(before), routesOf(after)];
       const weights = new Map<string, number>(
@@ -112,7 +112,7 @@ describe.each(kinds)('a release of a %s', (kind) => {
   test('keeps the share while it advances, scales and loses tasks, and after an abort', {
     timeout: 300_000,
   }, async () => {
-    const scenario = fc.asyncProperty(
+    const scenario = fc.property(
       replicas,
       fc.array(events, { minLength: 6, maxLength: 8 }),
       async (size, script) => {

@@ -2,7 +2,7 @@
  * Tests the nftables text for network policies against a small model of the kernel that rejects what nft
  * would reject.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { NetworkPolicy, Task } from '../../../../api/kinds/resources.ts';
 import { syntaxByFamily } from '../../../../nodeagent/network/ip-family.ts';
@@ -94,8 +94,8 @@ function tableOf({ tasks, policies }: Cluster): PolicyTable {
 }
 
 describe('the nftables table for network policies', () => {
-  test('is the same after incremental updates as after a full rewrite, with no dangling references', () => {
-    fc.assert(
+  test('is the same after incremental updates as after a full rewrite, with no dangling references', async () => {
+    await fc.assert(
       fc.property(cluster, cluster, (first, second) => {
         const [before, after] = [tableOf(first), tableOf(second)];
         const changed = new SmallKernel().run(wholeTable(before)).run(tableChanges(before, after));

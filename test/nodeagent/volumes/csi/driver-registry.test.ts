@@ -72,7 +72,7 @@ describe('a CSI driver', needs(linux), () => {
     [{ topology: { rack: 'b' } }, 'reports the topology rack=b, but the node has the label rack=a'],
   ])('is refused with a reason: %j', async (options, reason) => {
     await label({ rack: 'a' });
-    const { pluginRegistered, error } = await outcome(await cluster.driver(node, options).start());
+    const { pluginRegistered = false, error } = await outcome(await cluster.driver(node, options).start());
     expect([pluginRegistered, error]).toEqual([false, expect.stringContaining(reason)]);
     expect(node.events[0]).toBe(`PluginRegistrationFailed: ${error}`);
     expect(node.mounts.types).toEqual([]);

@@ -35,7 +35,7 @@ it('tasks thaw when the process that froze them is killed', async () => {
     const { systemClock: clock } = await import(${JSON.stringify(clockModule)});
     const freezers = [{ file: ${JSON.stringify(file)}, frozen: '1', thawed: '0', isFrozen: () => true }];
     await whileFrozen({ freezers, maxSeconds: 600, clock }, () => new Promise(() => {}));`;
-  const agent = execa(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script], {
+  const agent = execa(process.execPath, ['--input-type=module', '-e', script], {
     reject: false,
   });
   await eventually('the tasks are frozen', () => state() === '1').finally(() => agent.kill('SIGKILL'));

@@ -1,7 +1,7 @@
 /**
  * Tests scheduling GPUs in thousandths: fractional sharing, whole devices, and never overcommitting a device.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { chooseDevices } from '../../../../api/kinds/tasks/devices.ts';
 import { schedulingTask } from '../../../../scheduler/core/snapshot/scheduling-task.ts';
@@ -56,9 +56,9 @@ describe('the devices of a task', () => {
     expect(cluster.state.snapshot.deviceFree(0)).toEqual([1000, 1000]);
   });
 
-  it('no device is ever overcommitted as tasks start and stop', () => {
+  it('no device is ever overcommitted as tasks start and stop', async () => {
     const anyStep = fc.record({ milli: fc.constantFrom(100, 300, 700, 1000, 2000), ends: fc.nat(20) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
         const cluster = new CoreCluster({ ...one, n2: { devices: ['gpu0', 'gpu1', 'gpu2'] } });
         for (const [number, { milli, ends }] of steps.entries()) {

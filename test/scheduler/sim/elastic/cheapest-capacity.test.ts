@@ -1,5 +1,5 @@
 /** Compares the search for the cheapest set of machines with a given capacity against brute force. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { MachineKind } from '../../../../scheduler/cluster-autoscaler/machine-cover.ts';
 import { CheapestCapacity } from '../../../../scheduler/sim/elastic/cheapest-capacity.ts';
@@ -27,9 +27,9 @@ function bruteForceCost([first, ...others]: readonly MachineKind[], cpu: number,
   return Math.min(...costs);
 }
 
-it('the search finds the same cost as brute force, regardless of earlier queries', () => {
+it('the search finds the same cost as brute force, regardless of earlier queries', async () => {
   const asked = fc.array(amounts(0, 100), { minLength: 1, maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(kind, { minLength: 1, maxLength: 4 }), asked, (kinds, needs) => {
       const room = new CheapestCapacity(kinds);
       const all = kinds.reduce((sum, { cost, atMost }) => sum + cost * atMost, 0);

@@ -13,7 +13,7 @@ export function readFully(fd: number, buffer: Buffer): Buffer {
 }
 
 export function writeFully(fd: number, data: Buffer, position?: number): void {
-  for (let done = 0; done < data.length; )
+  for (let done = 0; done < data.length;)
     done += writeSync(fd, data, done, data.length - done, position === undefined ? null : position + done);
 }
 

@@ -340,6 +340,15 @@ test('the message text cannot inject email headers or recipients', async () => {
   );
 });
 
+test.for(['"gantry@example.com"', '"Gantry <gantry@example.com>"', '"Gantry, Ops" <gantry@example.com>'])(
+  'the sender may be written as %s',
+  async (from) => {
+    const { port, lines } = await mailServer();
+    await mailVia(`smtp://127.0.0.1:${port}`, { from });
+    expect(lines).toContain('MAIL FROM:<gantry@example.com>');
+  },
+);
+
 test('the SMTP password is not sent to a server without TLS', async () => {
   const { port, lines } = await mailServer();
   const url = `smtp://gantry:secret@127.0.0.1:${port}`;

@@ -48,7 +48,7 @@ async function copyUntilReady(blockCopy = `'${process.execPath}' '${at('blocks.c
   const { child } = start('source', senderScript, blockCopy);
   await eventually(
     'the sender is ready',
-    () => existsSync(at('source-work/ready')) || child.exitCode !== null,
+    () => existsSync(at('source-work/ready')) || child.nodeChildProcess.exitCode !== null,
   );
   const finish = async () => {
     writeFileSync(at('signal'), 'true');
