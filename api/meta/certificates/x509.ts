@@ -51,6 +51,16 @@ export function literalName(x509: X509, name: JsonName): Name {
   return new x509.Name(name.map((part) => Object.assign({}, ...Object.entries(part).map(attribute))));
 }
 
+/** Returns the values of `name` for `literalName`. The library's own JSON escapes some characters with a backslash. */
+export function literalValuesOf(name: Name): JsonName {
+  const unescaped = (value: string): string => value.replace(/\\(.)/g, '$1');
+  return name
+    .toJSON()
+    .map((part) =>
+      Object.fromEntries(Object.entries(part).map(([type, values]) => [type, values.map(unescaped)])),
+    );
+}
+
 /** Builds the subject of a certificate for a user or host. The organizations are the user's groups. */
 export function subjectOf(
   x509: X509,

@@ -19,7 +19,13 @@ import {
   readCertificate,
   validityOf,
 } from '../../../api/meta/certificates/certificate.ts';
-import { literalName, loadX509, serialNumber, type X509 } from '../../../api/meta/certificates/x509.ts';
+import {
+  literalName,
+  literalValuesOf,
+  loadX509,
+  serialNumber,
+  type X509,
+} from '../../../api/meta/certificates/x509.ts';
 import { tryOrUndefined } from '../../../lib/errors.ts';
 
 /** The paths of a CA's certificate and key, both PEM files. */
@@ -118,7 +124,7 @@ export async function sign(
   const lifeMs = seconds * 1000;
   const endMs = nowMs + lifeMs - (lifeMs <= shortMs ? 0 : backdateMs);
   const lastMs = authority.notAfter.getTime();
-  const subject = commonName === undefined ? request.subjectName.toJSON() : [{ CN: [commonName] }];
+  const subject = commonName === undefined ? literalValuesOf(request.subjectName) : [{ CN: [commonName] }];
   const certificate = await x509.X509CertificateGenerator.create(
     {
       serialNumber: serialNumber(),

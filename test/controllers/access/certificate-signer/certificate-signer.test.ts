@@ -121,6 +121,7 @@ describe('the built-in Kubernetes signers', () => {
     [client, 'system\\:masters', 'eve'],
     [client, `#0c0e${Buffer.from('system:masters').toString('hex')}`, 'eve'],
     [client, 'devs', 'CORP\\jane'],
+    [client, '"devs"', '\\\\#eve\\'],
     [nodeClient, 'system:nodes', 'system:node:"gantry-admin"'],
   ])('copy the subject literally through %s: O=%s, CN=%s', async (signerName, O, CN) => {
     // OpenSSL treats a backslash in -subj as an escape character.
