@@ -115,11 +115,15 @@ const unknownValues: Step = (node, report) => {
   else node['x-kubernetes-preserve-unknown-fields'] = true;
 };
 
+/** The patterns that TypeBox has used for Type.String() as a key. A program may bring its own version of TypeBox. */
+const anyKeyPatterns = ['^[\\s\\S]*$', '^.*$'];
+
 const maps: Step = (node, report) => {
   const patterns = node['patternProperties'] as Record<string, CustomSchema> | undefined;
   if (!patterns) return;
-  const { '^.*$': values, ...others } = patterns;
-  if (!values || Object.keys(others).length > 0)
+  const [pattern = '', ...others] = Object.keys(patterns);
+  const values = anyKeyPatterns.includes(pattern) ? patterns[pattern] : undefined;
+  if (!values || others.length > 0)
     report('the keys of a Type.Record() must be Type.String(); restrict them with x-kubernetes-validations');
   delete node['patternProperties'];
   node.additionalProperties = values;

@@ -139,3 +139,11 @@ it.each([
 it('a required status is refused, because no object could be created', () => {
   expect(() => customResource({ ...names, schema: Type.Object({ status: one }) })).toThrow('Type.Optional()');
 });
+
+it('a record from an earlier version of TypeBox becomes a map', () => {
+  const field = Type.Unsafe({ type: 'object', patternProperties: { '^.*$': Type.String() } });
+  const { definition } = customResource({ ...names, schema: Type.Object({ field }) });
+  expect(definition.spec.versions[0]?.schema.openAPIV3Schema.properties).toEqual({
+    field: { type: 'object', additionalProperties: { type: 'string' } },
+  });
+});
