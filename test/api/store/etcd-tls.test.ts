@@ -9,6 +9,7 @@ import {
   issueCertificate,
   type KeyPair,
 } from '../../../api/server/access/pki.ts';
+import { clientOptions } from '../../../api/store/etcd-client-options.ts';
 import { openStore } from '../../../api/store/open-store.ts';
 import type { Store } from '../../../api/store/store.ts';
 import { systemClock } from '../../../lib/clock.ts';
@@ -76,11 +77,10 @@ describe('the etcd store over TLS', () => {
 
   test('can compact even if its etcd role grants access only to its prefix', async () => {
     const identity = `ca=${path('ca.crt')}&cert=${path('client.crt')}&key=${path('client.key')}`;
-    const [rootCertificate, privateKey, certChain] = await Promise.all(
+    const [ca, key, cert] = await Promise.all(
       ['ca.crt', 'client.key', 'client.crt'].map((file) => readFile(path(file))),
     );
-    const credentials = { rootCertificate: rootCertificate!, privateKey: privateKey!, certChain: certChain! };
-    const admin = new Etcd3({ hosts: `https://${etcd.endpoint}`, credentials });
+    const admin = new Etcd3(clientOptions(etcd.endpoint, { ca: ca!, key, cert }));
     await admin.role('gantry').create();
     const range = { key: '/gantry/', range_end: '/gantry0' };
     await admin
