@@ -60,7 +60,11 @@ export async function resolvePackages(platform: Platform): Promise<LockedPackage
     const names = engines.filter((engine) => engine.source === source).map((engine) => engine.package);
     if (source === 'conda-forge') resolved.push(...(await resolveConda(names, platform)));
     else if (source === 'upstream') resolved.push(...(await resolveUpstreamBuilds(names, platform)));
-    else resolved.push(...(await resolveDebian([...names, 'base-files'], { source, platform })));
+    else {
+      // Node.js's own build gets its libraries from Debian 12, and no package of Debian declares that it needs this one.
+      const forUpstream = source === 'bookworm' ? ['libatomic1'] : [];
+      resolved.push(...(await resolveDebian([...names, ...forUpstream, 'base-files'], { source, platform })));
+    }
   }
   return resolved;
 }

@@ -35,7 +35,7 @@ inside apt-get clean
 
 repository=/srv/packages
 mkdir -p "$root$repository/partial"
-for package in $packages ufw; do
+for package in $packages ufw libatomic1; do
   inside apt-get install -y --no-install-recommends --download-only -o Dir::Cache::archives=$repository "$package"
 done
 inside sh -c "cd $repository && apt-ftparchive packages . >Packages"

@@ -40,8 +40,10 @@ export async function buildReleaseDisk(artifacts: string, scratch: string): Prom
   return disk;
 }
 
-/** Mounts the disk at /opt, also after a reboot, and puts its programs on the PATH. */
+/** Mounts the disk at /opt, also after a reboot, and puts its programs on the PATH. Node.js needs libatomic1. */
 export const mountFiles = `
+  apt-get update
+  apt-get install -y libatomic1
   echo '/dev/ubdb /opt ext4 ro 0 0' >>/etc/fstab
   mount /opt
   ln -s /opt/bin/* /usr/local/bin/`;
