@@ -39,13 +39,25 @@ export function decodeMessage(name: MessageName, coding: Coding, bytes: Buffer):
   return plain(type, message);
 }
 
-/** Counts the fields as protobufjs reads their tags. */
+/** Counts each tag, length, 32-bit integer and boolean as protobufjs reads it. */
 function countingReader(bytes: Buffer, budget: InputBudget): Reader {
   const reader = protobuf.Reader.create(bytes);
-  const read = reader.tag.bind(reader);
-  reader.tag = () => {
-    budget.count(1);
-    return read();
+  const counted =
+    <T>(read: () => T) =>
+    (): T => {
+      budget.count(1);
+      return read.call(reader);
+    };
+  reader.tag = counted(reader.tag);
+  reader.size = counted(reader.size);
+  reader.uint32 = counted(reader.uint32);
+  reader.bool = counted(reader.bool);
+  // protobufjs would read a packed list without these methods. The definitions have only lists of uint32.
+  reader.uint32s = (items = []) => {
+    const end = reader.size() + reader.pos;
+    while (reader.pos < end) items.push(reader.uint32());
+    if (reader.pos > end) throw new RangeError('index out of range');
+    return items;
   };
   return reader;
 }

@@ -1,3 +1,4 @@
+import { Writer } from 'protobufjs';
 import { describe, expect, it } from 'vitest';
 import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
 
@@ -70,4 +71,20 @@ it('an unknown number of an enum is refused in JSON, and reaches the receiver in
   );
   const bytes = encodeMessage('executor.Call', 'application/x-protobuf', call);
   expect(decodeMessage('executor.Call', 'application/x-protobuf', bytes)).toEqual(call);
+});
+
+it('the limit on values counts lengths and the items of a packed list', () => {
+  const decode = (bytes: Uint8Array) => () => decodeMessage('executor.Call', protobuf, Buffer.from(bytes));
+  const emptySubscriptions = Buffer.alloc(300_000, Buffer.from([0x22, 0]));
+  expect(decode(emptySubscriptions)).toThrow('200000 values');
+  // The field numbers of subscribe.unacknowledged_tasks.health_check.http.statuses, from the inside out.
+  const packedStatuses = [4, 1, 8, 1, 4].reduce<Uint8Array>(
+    (inner, field) =>
+      Writer.create()
+        .uint32((field << 3) | 2)
+        .bytes(inner)
+        .finish(),
+    Buffer.alloc(300_000),
+  );
+  expect(decode(packedStatuses)).toThrow('200000 values');
 });
