@@ -2,6 +2,7 @@
  * Defines the built-in functions that Gantry and its packages use, and that Node.js 20 lacks. The build runs this module
  * before all others, because machines and controllers from earlier releases still start it there (design 0148).
  */
+import { addToGroup } from './group-by.ts';
 
 function defineIfMissing(target: object, name: string, value: unknown): void {
   if (!(name in target)) Object.defineProperty(target, name, { value, writable: true, configurable: true });
@@ -10,12 +11,7 @@ function defineIfMissing(target: object, name: string, value: unknown): void {
 defineIfMissing(Map, 'groupBy', <T, K>(items: Iterable<T>, keyOf: (item: T, index: number) => K) => {
   const groups = new Map<K, T[]>();
   let index = 0;
-  for (const item of items) {
-    const key = keyOf(item, index++);
-    const group = groups.get(key);
-    if (group) group.push(item);
-    else groups.set(key, [item]);
-  }
+  for (const item of items) addToGroup(groups, keyOf(item, index++), item);
   return groups;
 });
 

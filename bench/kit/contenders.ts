@@ -51,10 +51,10 @@ export const floor: Contender = {
   startCluster: workingTree.startCluster,
   async startComponents(cluster) {
     const config = await cluster.clusterConfig();
-    const program = [join(import.meta.dirname, 'floor-server.ts')];
+    const program = join(import.meta.dirname, 'floor-server.ts');
     const args = [new URL(config.server).port, cluster.storeUrl, cluster.pkiDirectory];
     await cluster.kill('apiserver');
-    cluster.startProgram('floor', process.execPath, [...program, ...args]);
+    cluster.startProgram('floor', process.execPath, [program, ...args]);
     await ready(cluster.client);
     return config;
   },

@@ -2,18 +2,17 @@
 /** Runs a real agent and a real server of different releases together, as they run during an upgrade. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
-import { hasNode20 } from '../kit/older-nodejs.ts';
 import { needs } from '../kit/prerequisites.ts';
 import { imageArchive } from '../kit/world/images.ts';
 import { separateMachines } from '../kit/world/world.ts';
 import { checkoutCommand } from './built-command.ts';
-import { hasHistory, previousRelease } from './previous-release.ts';
+import { hasHistory, node20, previousRelease } from './previous-release.ts';
 
 const image = { image: 'busybox:1', imagePullPolicy: 'Never' };
 const lookUp =
   'until nslookup -type=a 0.web.default.task.cluster.local. | grep "^Address: .*[0-9]$" | grep -v :53; do sleep 1; done';
 
-describe('a cluster of two releases', needs(hasHistory, hasNode20), () => {
+describe('a cluster of two releases', needs(hasHistory, node20), () => {
   it.each(['agent', 'server'])(
     "with an earlier %s runs tasks, and resolves a Deployment's task names",
     { timeout: 600_000 },

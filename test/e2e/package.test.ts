@@ -12,10 +12,10 @@ import { writeTutorialFiles } from '../docs/controller-project.ts';
 import { codeBlocksIn } from '../docs/manual.ts';
 import { eventually } from '../kit/eventually.ts';
 import { offlineUnlessIsolated, withRegistries } from '../kit/isolated-network.ts';
-import { hasNode20, node20 } from '../kit/older-nodejs.ts';
 import { needs } from '../kit/prerequisites.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 import { LocalCluster, startTimeout } from './local-cluster.ts';
+import { node20 } from './previous-release.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-package-'));
 const folder = (name: string): string => {
@@ -172,9 +172,9 @@ describe('a project with the tarball as a dependency, created by tsc --init', ()
 
   it(
     'passes its test under Node.js 20, on which controllers for earlier releases run',
-    needs(hasNode20),
+    needs(node20),
     async () => {
-      const { stdout } = await execa(node20, ['built/controller-test.js'], { cwd: project });
+      const { stdout } = await execa(node20.path, ['built/controller-test.js'], { cwd: project });
       expect(stdout).toBe("[ 'web-settings' ]");
     },
   );

@@ -7,14 +7,13 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { replicatedAnnotation } from '../../api/kinds/images/registry-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { eventually } from '../kit/eventually.ts';
-import { hasNode20 } from '../kit/older-nodejs.ts';
 import { needs } from '../kit/prerequisites.ts';
 import type { SeparateMachine } from '../kit/world/separate-machine.ts';
 import { separateMachines } from '../kit/world/world.ts';
 import { root } from '../structure/source-tree.ts';
 import { checkoutCommand } from './built-command.ts';
 import { registryOf } from './machine-registry.ts';
-import { hasHistory, previousRelease } from './previous-release.ts';
+import { hasHistory, node20, previousRelease } from './previous-release.ts';
 import { copyBuildAs } from './renamed-build.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-test-release-'));
@@ -30,7 +29,7 @@ beforeAll(async () => {
   remove = made.remove;
   // release/upgrade.test.ts covers builds with engines.
   server.command = node.command =
-    hasHistory.isMet && hasNode20.isMet ? await previousRelease() : checkoutCommand();
+    hasHistory.isMet && node20.isMet ? await previousRelease() : checkoutCommand();
   const { stdout } = await server.run('server', '--node-name', 'up1');
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
   await node.run('join', server.address, '--token', token, '--node-name', 'up2');
@@ -54,7 +53,7 @@ const versions = async (): Promise<string[]> => {
 
 it(
   'an upgrade moves all machines to the new build while tasks keep running',
-  needs(hasHistory, hasNode20),
+  needs(hasHistory, node20),
   async () => {
     const container = { name: 'main', command: ['sh', '-c', 'echo $$; sleep 1000'] };
     await server.apply({

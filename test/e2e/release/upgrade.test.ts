@@ -8,11 +8,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { gantryVersion } from '../../../api/kinds/version.ts';
 import { succeeds } from '../../../lib/succeeds.ts';
 import { eventuallyPasses } from '../../kit/eventually.ts';
-import { hasNode20 } from '../../kit/older-nodejs.ts';
 import { needs, root } from '../../kit/prerequisites.ts';
 import type { SeparateMachine } from '../../kit/world/separate-machine.ts';
 import { separateMachines } from '../../kit/world/world.ts';
-import { hasHistory, previousArtifacts, previousRelease } from '../previous-release.ts';
+import { hasHistory, node20, previousArtifacts, previousRelease } from '../previous-release.ts';
 import { archiveName, releaseArtifacts } from './artifacts.ts';
 
 const labels = { app: 'web' };
@@ -38,7 +37,7 @@ const items = [
 const programsOf = (machine: SeparateMachine): string[] =>
   [machine.supervisor, ...Object.values(machine.parts)].map((pid) => readlinkSync(`/proc/${pid}/exe`));
 
-describe('three servers of 0.1.0', { ...needs(root, hasHistory, hasNode20), timeout: 1_200_000 }, () => {
+describe('three servers of 0.1.0', { ...needs(root, hasHistory, node20), timeout: 1_200_000 }, () => {
   let servers: [SeparateMachine, SeparateMachine, SeparateMachine];
   let remove: (() => Promise<void>) | undefined;
   let scratch: string;
@@ -149,7 +148,7 @@ describe('three servers of 0.1.0', { ...needs(root, hasHistory, hasNode20), time
 });
 
 it('the command of 0.1.0 upgrades to the archive of 0.2.0, and the current command then switches the engines', {
-  ...needs(root, hasHistory, hasNode20),
+  ...needs(root, hasHistory, node20),
   timeout: 1_800_000,
 }, async ({ onTestFinished }) => {
   const artifacts = await releaseArtifacts();
