@@ -30,7 +30,7 @@ async function measure(cluster: LocalCluster, runs: number): Promise<Table> {
     './gantry logs job/web --since 1m': [checkoutScript, 'logs', 'job/web', '--since', '1m'],
     'gantry get pods, of the build under test': [gantry, 'get', 'pods'],
     'gantry get pods, as npm installs it': [join(checkoutScript, '../dist/cli/main.js'), 'get', 'pods'],
-    'Node.js, one request': [process.execPath, '--use-openssl-ca', await writeBareClient(cluster)],
+    'Node.js, one request': [process.execPath, await writeBareClient(cluster)],
     'Node.js, empty program': [process.execPath, '-e', '0'],
   }).map(([name, words]) => ({ name, words, times: [] as CommandTime[] }));
   // The first run fills each command's caches.

@@ -26,7 +26,7 @@ echo 'user:*:1000:1000::/home/user:/bin/sh' >>/etc/passwd
 echo user:x:1000: >>/etc/group
 echo user:100000:65536 | tee /etc/subuid >/etc/subgid
 install -d -m 700 -o user -g user /home/user
-printf '#!/bin/sh\nexec /run/node/bin/node --use-openssl-ca /run/checkout/dist/cli/main.js "$@"\n' >/usr/local/bin/gantry
+printf '#!/bin/sh\nexec /run/node/bin/node /run/checkout/dist/cli/main.js "$@"\n' >/usr/local/bin/gantry
 chmod 755 /usr/local/bin/gantry
 
 cat >/etc/systemd/system/test-commands.service <<END

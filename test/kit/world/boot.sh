@@ -63,7 +63,7 @@ for home in /root /home/user; do
 done
 chown -R user:user /home/user /run/user/1000
 
-printf '#!/bin/sh\nexec node --use-openssl-ca -- /opt/gantry/dist/cli/main.js "$@"\n' >/usr/local/bin/gantry
+printf '#!/bin/sh\nexec node -- /opt/gantry/dist/cli/main.js "$@"\n' >/usr/local/bin/gantry
 chmod 755 /usr/local/bin/gantry
 # The host's kubectl may be too old.
 [ ! -e /opt/tools/bin/kubectl ] || ln -sf /opt/tools/bin/kubectl /usr/local/bin/
