@@ -28,6 +28,7 @@ import { isServing, isTerminal, whyNotRunning } from '../../../../api/kinds/task
 import { referencedNames } from '../../../../api/kinds/tasks/volume-references.ts';
 import { conditionOf, isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { controllerOf, keyOf } from '../../../../api/meta/object-meta.ts';
+import { isFromWrongClock } from '../../../../lib/next-deadline.ts';
 import { isReplaced, isReplacement } from '../claim-switch.ts';
 import { awaitsStart } from '../data-task.ts';
 import { finishAnnotation, type Transfer, targetName } from './transfer.ts';
@@ -235,7 +236,9 @@ function decideStarting(move: VolumeMove, facts: MoveFacts): MoveStep {
     claims.some((claim) => isReplaced(volume, claim)),
   );
   const isDeleting = old.some(({ spec }) => spec.persistentVolumeReclaimPolicy === 'Delete');
-  if ((isDown || isDeleting) && !isPast(switchTime, facts))
+  // After the clock was set back, the wait would grow by the size of the jump, and a drain would wait with it.
+  const hasWaited = isPast(switchTime, facts) || isFromWrongClock(Date.parse(switchTime ?? ''), facts.nowMs);
+  if ((isDown || isDeleting) && !hasWaited)
     return wait(
       isDown ? `waiting for the tasks to be ready on node ${targetNode}` : 'deleting the old volume',
     );
