@@ -46,6 +46,23 @@ function withHealth(world: World, object: KubeObject): string {
   return `${nameOf(object)} (${state}, ${reason}: ${message})`;
 }
 
+/**
+ * A drain must wait for the budget of a job that a bad image or a full queue keeps short of tasks. Returns whether
+ * `pattern` finds jobs in the drain's message, and none of them is healthy.
+ */
+function namesBrokenJobs(world: World, message: string, pattern: RegExp): boolean {
+  const jobs = [...message.matchAll(pattern)].map(({ groups = {} }) =>
+    world.objects.get(Job, `${groups['namespace']}/${groups['name']}`),
+  );
+  return jobs.length > 0 && jobs.every((job) => job && reportedHealth(world)(job)?.state !== 'Healthy');
+}
+
+function poolAwaitsBrokenJob(world: World, { status }: NodePool): boolean {
+  const { reason, message = '' } = conditionOf(status.conditions, 'Released') ?? {};
+  const refusal = /(?<namespace>\S+)\/\S+ \(Cannot evict [^)]* budget of job (?<name>\S+):/g;
+  return reason === 'TasksStay' && namesBrokenJobs(world, message, refusal);
+}
+
 function* operations(world: World): Findings {
   const { objects } = world;
   // A restore cannot find a node while its claim's workload lacks a node pool, and must say so.
@@ -60,12 +77,12 @@ function* operations(world: World): Findings {
       )
     );
   };
-  // A maintenance must wait for the budget of a job that a bad image or a full queue keeps short of tasks.
   const awaitsBrokenJob = (maintenance: NodeMaintenance): boolean => {
     const { reason, message = '' } = reportedHealth(world)(maintenance) ?? {};
-    const jobs = [...message.matchAll(/budget \(job (\S+)\)/g)].map(([, key]) => objects.get(Job, key!));
-    const isBroken = (job: Job | undefined) => job && reportedHealth(world)(job)?.state !== 'Healthy';
-    return reason === 'Blocked' && jobs.length > 0 && jobs.every(isBroken);
+    return (
+      reason === 'Blocked' &&
+      namesBrokenJobs(world, message, /budget \(job (?<namespace>\S+)\/(?<name>\S+)\)/g)
+    );
   };
   const open = [
     ...objects.list(VolumeMove).filter((move) => !isMoveFinished(move)),
@@ -105,7 +122,10 @@ function* leftovers(world: World): Findings {
   const isHeld = (object: KubeObject): boolean => {
     const { kind, metadata } = object;
     if (kind === NodePool.kind)
-      return volumes.some((volume) => world.machine(nodeOfVolume(volume))?.labels['pool']);
+      return (
+        volumes.some((volume) => world.machine(nodeOfVolume(volume))?.labels['pool']) ||
+        poolAwaitsBrokenJob(world, object as NodePool)
+      );
     return tasks.some(
       ({ metadata: { namespace }, spec }) =>
         kind === PersistentVolumeClaim.kind &&
