@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type HttpReply, type HttpServer, httpServer, listenOn } from '../../client/transport/http-server.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { writeAsChunk } from '../../lib/http-chunk.ts';
 import { mapValues } from '../../lib/maps.ts';
 import { type Connection, MesosHttpError, type MesosRequest, type MesosResponse } from './response.ts';
 
@@ -123,11 +124,8 @@ function send(reply: HttpReply, { status, headers = {}, body = '' }: MesosRespon
 function connectionOf(response: ServerResponse): Connection {
   return {
     write: (record) => {
-      // Write each record as its own HTTP chunk, because some clients treat each chunk as one record.
-      // Node.js merges the writes of one tick into one chunk, unless the socket is already corked.
-      response.socket?.cork();
-      response.write(record);
-      response.socket?.uncork();
+      // Some clients treat each HTTP chunk as one record.
+      writeAsChunk(response, record);
       if (response.writableLength > maxUnreadBytes) response.destroy();
     },
     end: () => void response.end(),

@@ -10,6 +10,7 @@ import type { ExecutorCall, ExecutorEvent } from '../../client/mesos/messages.ts
 import { encodeRecord } from '../../client/mesos/record-io.ts';
 import type { Coding } from '../../client/mesos/wire.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { writeAsChunk } from '../../lib/http-chunk.ts';
 import { readBounded } from '../../lib/read-all.ts';
 import { type Caller, callProblem } from './call-checks.ts';
 import type { Endpoint } from './endpoint.ts';
@@ -79,11 +80,11 @@ export class ExecutorServer {
   }
 
   /**
-   * Sends an event to the Mesos executor, or drops the event if the executor is not subscribed. Each event is
-   * sent in a single write, because executors expect one event per HTTP chunk.
+   * Sends an event to the Mesos executor, or drops the event if the executor is not subscribed. Some
+   * executors expect one event per HTTP chunk.
    */
   send(event: ExecutorEvent): void {
-    this.#stream?.write(encodeRecord(this.#encode(event)));
+    if (this.#stream) writeAsChunk(this.#stream, encodeRecord(this.#encode(event)));
   }
 
   /**
