@@ -17,9 +17,10 @@ const preemptionLeadMs = 60_000;
 let fromMs: number;
 let untilMs: number;
 
-function job(name: string, { cpu, script, labels, ...spec }: JobOptions): object {
+function job(name: string, { cpu, script, labels, taskSeconds, ...spec }: JobOptions): object {
   const resources = { requests: { cpu }, limits: { cpu } };
-  const template = { metadata: { labels }, ...scriptTemplate(script, { resources }) };
+  const taskSpec = { ...scriptTemplate(script, { resources }).spec, activeDeadlineSeconds: taskSeconds };
+  const template = { metadata: { labels }, spec: taskSpec };
   return manifest('gantry.dev/v1', 'Job', name, { spec: { ...spec, template } });
 }
 
@@ -27,6 +28,7 @@ interface JobOptions {
   cpu: string;
   script: string;
   labels?: object;
+  taskSeconds?: number;
   [specField: string]: unknown;
 }
 
@@ -56,7 +58,9 @@ beforeAll(async () => {
   await space.apply(job('long', { completions: 2, cpu: '200m', script: 'exec sha1sum /dev/zero' }));
   await space.waitFor('job/long', 'jsonpath={.status.running}=2');
   const script = 'head -c 10000000 /dev/zero | sha1sum';
-  await space.apply(job('short', { completions: 10_000, parallelism: 10, cpu: '100m', script }));
+  // The scheduler holds capacity for a preempted long task only if the short tasks that overtake it have a deadline.
+  const short = { completions: 10_000, parallelism: 10, cpu: '100m', taskSeconds: 120, script };
+  await space.apply(job('short', short));
   await shortTasksGoOn();
 });
 afterAll(() => cluster.remove());
