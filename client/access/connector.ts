@@ -13,6 +13,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip-address.ts';
 import { sameJson } from '../../lib/json.ts';
 import { connectOptions } from '../../lib/outbound/connect-options.ts';
+import { withEarlyData } from '../../lib/outbound/early-data.ts';
 import { systemCaCertificates, systemSecureContext } from '../../lib/outbound/system-cas.ts';
 import { readPolledFile } from '../../lib/polled-file.ts';
 import type { ClusterConfig } from './cluster-config.ts';
@@ -62,7 +63,7 @@ export class Connector {
     this.#ca = config.ca;
     this.#caUntilMs = 0;
     this.#secureContext = initialContextOf(config);
-    this.#agent = agentOf(config, pooling);
+    this.#agent = agentOf(config, pooling).then(withEarlyData);
   }
 
   /**
@@ -109,7 +110,7 @@ export class Connector {
     this.#ca = ca;
     this.#certificate = credential.clientCertificate;
     const old = this.#agent;
-    this.#agent = agentOf(this.#config, this.#pooling);
+    this.#agent = agentOf(this.#config, this.#pooling).then(withEarlyData);
     void old.then(({ freeSockets }) => {
       for (const socket of Object.values(freeSockets).flat()) socket?.destroy();
     });

@@ -4,7 +4,7 @@
  * response bodies are streamed, because they can be large.
  */
 import type { IncomingMessage } from 'node:http';
-import { request as httpsRequest } from 'node:https';
+import { Agent, request as httpsRequest } from 'node:https';
 import type { Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Node } from '../../api/kinds/resources.ts';
@@ -12,6 +12,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { readBody } from '../../api/meta/bounded-body.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { withEarlyData } from '../../lib/outbound/early-data.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
 import { type ConnectOptions, Connector } from '../access/connector.ts';
 import { credentialsOf } from '../access/credentials.ts';
@@ -61,7 +62,7 @@ export async function requestNode(
     method,
     ...(length === undefined ? {} : { headers: { 'content-length': length } }),
     ...connection,
-    ...(tunnel ? { socket: tunnel, agent: false } : {}),
+    ...(tunnel ? { socket: tunnel, agent: withEarlyData(new Agent()) } : {}),
     ...(dial ? { socket: dial(url.hostname, url.port) } : {}),
     ...(signal ? { signal } : {}),
   });

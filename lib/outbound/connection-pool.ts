@@ -3,6 +3,7 @@ import { type AgentOptions, type ClientRequestArgs, Agent as HttpAgent } from 'n
 import { Agent as HttpsAgent } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
+import { withEarlyData } from './early-data.ts';
 
 /** A request option that replaces the TCP connection to the host. */
 export interface TunnelOption {
@@ -20,7 +21,7 @@ export class ConnectionPool {
   constructor(options: AgentOptions = {}, connectTls?: (options: ConnectionOptions) => Duplex) {
     this.http = withTunnels(new HttpAgent(options), false);
     this.https = withTunnels(
-      Object.assign(new HttpsAgent(options), connectTls && { createConnection: connectTls }),
+      withEarlyData(Object.assign(new HttpsAgent(options), connectTls && { createConnection: connectTls })),
       true,
     );
   }

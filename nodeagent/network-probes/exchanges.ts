@@ -17,6 +17,7 @@ import {
 import { type Clock, waitAtMost } from '../../lib/clock.ts';
 import { tryOrUndefined } from '../../lib/errors.ts';
 import { hostAndPort, urlHost } from '../../lib/ip-address.ts';
+import { acceptEarlyData } from '../../lib/outbound/early-data.ts';
 
 export type Target = NetworkProbe & { address: string; port: number; isPadded: boolean };
 
@@ -79,7 +80,8 @@ async function httpGet(socket: Socket, target: Target): Promise<Answer> {
     'user-agent': probeCommand,
     ...(isPadded && { 'x-padding': padding }),
   };
-  const request = get({ createConnection: () => socket, path, headers, maxHeaderSize: 128 * 1024 });
+  const createConnection = (): Socket => acceptEarlyData(socket);
+  const request = get({ createConnection, path, headers, maxHeaderSize: 128 * 1024 });
   request.on('error', () => {});
   const [response] = (await once(request, 'response')) as [IncomingMessage];
   response.on('error', () => {}).resume();
