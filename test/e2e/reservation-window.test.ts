@@ -14,8 +14,6 @@ import { LocalCluster } from './local-cluster.ts';
 const cluster = new LocalCluster('reservation-window');
 const space = new TestNamespace(cluster, 'default');
 const preemptionLeadMs = 60_000;
-let fromMs: number;
-let untilMs: number;
 
 function job(name: string, { cpu, script, labels, taskSeconds, ...spec }: JobOptions): object {
   const resources = { requests: { cpu }, limits: { cpu } };
@@ -43,6 +41,8 @@ async function running(job: string): Promise<string[]> {
     .map(({ metadata }) => metadata.name);
 }
 
+const inSeconds = (seconds: number): number => (Math.ceil(Date.now() / 1000) + seconds) * 1000;
+
 const state = async (): Promise<string | undefined> =>
   conditionOf((await space.get<Reservation>('reservation/night')).status.conditions, 'Accepted')?.reason;
 
@@ -66,9 +66,10 @@ beforeAll(async () => {
 afterAll(() => cluster.remove());
 
 it('batch tasks keep their capacity until a minute before the window, and then give it up', async () => {
-  fromMs = (Math.ceil(Date.now() / 1000) + 20) * 1000 + preemptionLeadMs;
-  untilMs = fromMs + 60_000;
-  const spec = { count: 2, resources: { cpu: '200m' }, from: timestamp(fromMs), until: timestamp(untilMs) };
+  const fromMs = inSeconds(20) + preemptionLeadMs;
+  // The last test moves the end forward, so that the window stays open however long the others take.
+  const until = timestamp(inSeconds(3600));
+  const spec = { count: 2, resources: { cpu: '200m' }, from: timestamp(fromMs), until };
   await space.apply(manifest('gantry.dev/v1', 'Reservation', 'night', { spec }));
   await eventuallyPasses(async () => expect(await state()).toBe('Planned'));
   await eventually('a long task is preempted', async () => (await running('long')).length < 2);
@@ -101,6 +102,9 @@ it('during the window, only tasks with its label get the reserved capacity', asy
 });
 
 it('at its end, others get the unused capacity, and a task that still runs keeps its own', async () => {
+  const untilMs = inSeconds(20);
+  const patch = JSON.stringify({ spec: { until: timestamp(untilMs) } });
+  await space.output('patch', 'reservation/night', '--type', 'merge', '-p', patch);
   await eventually('the other service starts', async () => (await running('stranger')).length > 0);
   expect(Date.now()).toBeGreaterThanOrEqual(untilMs);
   await eventuallyPasses(async () => expect(await state()).toBe('Over'));
