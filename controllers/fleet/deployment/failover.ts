@@ -1,7 +1,7 @@
 /** Decides when a cluster counts as lost, and when it has recovered. Pure. */
 import type { ClusterStatus, FleetDeployment } from '../../../api/kinds/workloads/fleet-deployment.ts';
-import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
+import { waitStart } from '../../toolkit/wait-start.ts';
 
 export interface Outage {
   state: 'Unreachable' | 'Lost' | 'Recovering';
@@ -21,7 +21,7 @@ export function outageOf(
   time: NextDeadline,
 ): Outage | undefined {
   const lasting = (state: Outage['state'], seconds: number): Outage | undefined => {
-    const since = (before?.state === state && before.since) || timestamp(time.nowMs);
+    const since = waitStart(before?.state === state ? before.since : undefined, time.nowMs);
     return time.hasPassed(Date.parse(since) + seconds * 1000) ? undefined : { state, since };
   };
   const wasLost = before?.state === 'Lost' || before?.state === 'Recovering';

@@ -1,7 +1,7 @@
 /** Decides which regions may receive the current template of a FleetDeployment. Pure functions. */
 import type { ClusterStatus, FleetDeployment } from '../../../api/kinds/workloads/fleet-deployment.ts';
-import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
+import { waitStart } from '../../toolkit/wait-start.ts';
 
 export type Rollout = NonNullable<FleetDeployment['status']['rollout']>;
 
@@ -50,7 +50,8 @@ interface Progress {
 
 /** Adds the next region once all earlier ones have been healthy for the pause. Returns undefined when complete. */
 export function advance(rollout: Rollout, { clusters, pauseSeconds, time }: Progress): Rollout | undefined {
-  const { templateHash, regions, healthySince = timestamp(time.nowMs) } = rollout;
+  const { templateHash, regions } = rollout;
+  const healthySince = waitStart(rollout.healthySince, time.nowMs);
   const involved = clusters.filter((cluster) => takesPart(cluster, rollout));
   const reached = involved.filter((cluster) => hasReached(rollout, cluster));
   if (involved.length === 0 || reached.some(({ state }) => state !== 'Ready'))

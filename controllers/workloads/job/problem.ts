@@ -19,6 +19,7 @@ import { conditionOf, type Explanation } from '../../../api/meta/conditions.ts';
 import { isProblem, unprocessedGraceMs } from '../../../api/meta/health.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
+import { waitStart } from '../../toolkit/wait-start.ts';
 import { exitsOf } from './exited-tasks.ts';
 import { runsStatefulSet } from './stateful-set-order.ts';
 import type { TaskFacts } from './task-facts.ts';
@@ -202,7 +203,8 @@ function outagesAfter({ job, status, time }: Observed, loss: Explanation | undef
   let outages = stored && !isOver(stored) ? stored : undefined;
   if (loss && (!status.readyReplicas || loss.reason === 'Evicted'))
     outages = { count: (outages?.count ?? 0) + 1, ...loss };
-  if (outages && status.readyReplicas) outages = { endTime: timestamp(time.nowMs), ...outages };
+  if (outages && status.readyReplicas)
+    outages = { ...outages, endTime: waitStart(outages.endTime, time.nowMs) };
   return outages && !isOver(outages) ? outages : undefined;
 }
 

@@ -4,10 +4,10 @@ import { selectedNodes } from '../../../../api/kinds/maintenance/round.ts';
 import type { Node, NodeHealthCheck, Task } from '../../../../api/kinds/resources.ts';
 import { isServing, whyNotRunning } from '../../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../../../api/meta/conditions.ts';
-import { timestamp } from '../../../../api/meta/object-meta.ts';
 import type { Write } from '../../../../client/client.ts';
 import { durationMs } from '../../../../lib/duration.ts';
 import { resolveCount } from '../../../../lib/percent.ts';
+import { waitStart } from '../../../toolkit/wait-start.ts';
 import { cordon, isCordonedBy, uncordon } from '../cordons.ts';
 import { listSome } from '../status.ts';
 
@@ -100,11 +100,12 @@ function recover(
 ): { cordoned: CordonedNode[]; writes: Write[] } {
   const writes: Write[] = [];
   const cordoned: CordonedNode[] = [];
-  for (const { name, message, healthySince = timestamp(nowMs) } of check.status.cordoned ?? []) {
+  for (const { name, message, healthySince: stored } of check.status.cordoned ?? []) {
     const node = nodes.get(name);
     if (!node || !isCordonedBy(node, check)) continue;
     const result = results.find((one) => one.name === name);
     const passes = result?.state === 'passing';
+    const healthySince = waitStart(stored, nowMs);
     const isDue = !result || (passes && nowMs - msOf(healthySince) >= durationMs(check.spec.healthyAfter)!);
     if (isDue && !inMaintenance.has(name) && writes.length < maxWrites) writes.push(uncordon(node));
     else cordoned.push({ name, message, ...(passes ? { healthySince } : {}) });

@@ -411,6 +411,26 @@ describe('a health check', () => {
     expect(await cordonedAfter(1000)).toEqual(['n3']);
   });
 
+  test('uncordons a node whose recovery a clock that was ahead recorded', async () => {
+    await fleet.setNode('n1', since('DiskPressure', 'True'));
+    await fleet.client.create(NodeHealthCheck, {
+      metadata: key,
+      spec: { ...times, unhealthyConditions: [{ type: 'DiskPressure', status: 'True' }] },
+    });
+    expect(await cordonedAfter(30_000)).toEqual(['n1']);
+    await fleet.setNode('n1', ready());
+    await pass(5000);
+    const value = timestamp(line.cluster.clock.now() + 3_600_000);
+    await fleet.client.patch(
+      NodeHealthCheck,
+      key,
+      { type: 'json', body: [{ op: 'replace', path: '/status/cordoned/0/healthySince', value }] },
+      { subresource: 'status' },
+    );
+    expect(await cordonedAfter(10_000)).toEqual(['n1']);
+    expect(await cordonedAfter(25_000)).toEqual([]);
+  });
+
   test('cordons a node whose command fails, and does not uncordon it without a result', async () => {
     await fleet.client.create(NodeHealthCheck, { metadata: key, spec: { ...times, command } });
     expect(await cordonedAfter(30_000)).toEqual([]);

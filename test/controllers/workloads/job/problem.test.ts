@@ -62,6 +62,22 @@ test('a new template ends a series of outages', () => {
   expect(settle(world)).toEqual([]);
 });
 
+test('a series of outages ends five minutes after a clock that was ahead is corrected', () => {
+  const world = new World(newJob({ type: 'Service' }));
+  settle(world);
+  world.nowMs += 3_600_000;
+  for (let outage = 0; outage < 3; outage++) {
+    world.delete(world.live[0]!.metadata.name);
+    settle(world);
+  }
+  world.nowMs -= 3_600_000;
+  expect(settle(world)).toEqual(['Degraded RepeatedOutages']);
+  expect(world.decide().requeueAfterMs).toBe(300_000);
+  world.nowMs += 300_000;
+  expect(settle(world)).toEqual([]);
+  expect(world.job.status.outages).toBeUndefined();
+});
+
 test('a partly admitted service recovers, and one that its queue preempts is unavailable', () => {
   const world = new World(newJob({ type: 'Service', replicas: 3, queue: 'team' }));
   world.admit(2);
