@@ -243,6 +243,8 @@ describe('a Compose project in development', needs(root, program('buildah')), ()
       await cluster.succeed('delete', 'pvc', 'data', '-n', 'copies');
       await cluster.succeed('apply', '-f', directory, '-n', 'copies', '--wait');
       expect(await shell('copies', 'job/web', 'ls /uploads')).toBe('photo');
+      // Otherwise the cluster's restart in the next test creates the removed host paths again.
+      await cluster.succeed('delete', '-f', directory, '-n', 'copies');
     },
   );
 
