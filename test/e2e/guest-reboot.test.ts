@@ -54,7 +54,7 @@ describe('a guest with systemd', {
     server = await world.add('reboot-server', 'public');
     guest = await world.addGuest('reboot-guest', 'home', { withSystemd: true });
     // Emulation makes the node start too slowly for the default timeout.
-    await guest.sh(`${joinCommandIn(await server.root.sh('gantry server'))} --timeout 3m`);
+    await guest.sh(`${joinCommandIn(await server.root.sh('gantry server'))} --timeout 6m`);
     await startWeb('daemon', 'PerNode', 8080);
     await server.root.sh(`gantry cordon ${server.name}`);
     await startWeb('web', 'Service', 8081);

@@ -41,7 +41,7 @@ describe("the kernel's WireGuard", {
 
   it('is used by the ordinary join command', async () => {
     // Emulation makes the node start too slowly for the default timeout.
-    await guest.sh(`${joinCommandIn(await server.root.sh('gantry server'))} --timeout 3m`);
+    await guest.sh(`${joinCommandIn(await server.root.sh('gantry server'))} --timeout 6m`);
     const details = await guest.sh('/opt/release/dist/engines/fallback/ip -d link show gantry-wg');
     expect(details).toMatch(/^\s+wireguard /m);
     expect(await guest.sh('cat /proc/[0-9]*/comm 2>/dev/null || true')).not.toContain('wireguard-go');

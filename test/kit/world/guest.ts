@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { execa, type ResultPromise } from 'execa';
 import { releaseTree } from '../../e2e/built-command.ts';
+import { guestLauncher } from '../../e2e/guest.ts';
 import type { CommandResult } from '../../e2e/local-cluster.ts';
 import { evidenceScript } from '../cluster-evidence.ts';
 import { type Prerequisite, program } from '../prerequisites.ts';
@@ -56,9 +57,10 @@ export class Guest {
         'virtserialport,chardev=shell',
       ],
     ];
-    const enter = [`--net=/var/run/netns/${connection.namespace}`, 'setpriv', '--pdeathsig=KILL'];
+    const enter = [`--net=/var/run/netns/${connection.namespace}`, 'sh', guestLauncher];
     this.#qemu = execa('nsenter', [...enter, 'qemu-system-x86_64', ...flags], {
       cwd: disk,
+      detached: true,
       reject: false,
       buffer: { stdout: false },
     });
