@@ -1,5 +1,6 @@
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.apache.flink.api.common.JobStatus;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.configuration.GlobalConfiguration;
 import org.apache.flink.core.execution.JobClient;
@@ -73,6 +74,17 @@ public class RunSql {
     for (long count = 0; count < wanted && !System.out.checkError() && rows.hasNext(); count++)
       System.out.println((Row) rows.next());
     rows.close();
+    if (result.getJobClient().isPresent()) awaitEnd((JobClient) result.getJobClient().get());
+  }
+
+  /** Flink sends a cancellation in the background. If the client exits first, the job keeps its slots forever. */
+  static void awaitEnd(JobClient job) throws Exception {
+    long startNs = System.nanoTime();
+    while (!((JobStatus) job.getJobStatus().get()).isGloballyTerminalState()) {
+      if (System.nanoTime() - startNs > 60_000_000_000L)
+        fail("job " + job.getJobID() + " has not ended 60 s after its query; cancel it in the web interface");
+      Thread.sleep(100);
+    }
   }
 
   static void fail(String message) {

@@ -22,8 +22,9 @@ describe('the template flink', { ...needs(flink, program('javac')), ...slow }, (
     user.withInput(textOf(`${example}/clicks.sql`) + text, 'exec -i job/stream -- sh /scripts/sql.sh');
   const inSite = (script: string) => gantry('exec job/clicks -c source -- sh -c', script);
   let job = '';
-  const askFlink = async (path = '') =>
-    JSON.parse(await gantry(`exec job/stream -- curl -fsS http://127.0.0.1:8081/jobs/${job}${path}`));
+  const askManager = async (path: string) =>
+    JSON.parse(await gantry(`exec job/stream -- curl -fsS http://127.0.0.1:8081${path}`));
+  const askFlink = (path = '') => askManager(`/jobs/${job}${path}`);
   const hasParallelism = (parallelism: number) =>
     until(async () =>
       expect((await askFlink()).vertices[0]).toMatchObject({ status: 'RUNNING', parallelism }),
@@ -73,9 +74,11 @@ describe('the template flink', { ...needs(flink, program('javac')), ...slow }, (
     await countsAreExact();
   });
 
-  it('answers a query on the live stream, and names the line of an error', async () => {
+  it('answers a query on the live stream, ends its job, and names the line of an error', async () => {
     const query = `SELECT page, 'a;b' FROM clicks -- not; this\nWHERE epoch > UNIX_TIMESTAMP() - 30 AND page = '/page/3' LIMIT 2`;
     expect(await sql(query)).toMatch(/OK(\n\+I\[\/page\/3, a;b\]){2}$/);
+    const { jobs } = await askManager('/jobs');
+    expect(jobs.filter(({ id }: { id: string }) => id !== job)).toMatchObject([{ status: 'CANCELED' }]);
     await expect(sql('SELECT pgae FROM clicks')).rejects.toThrow(/line 4.*'pgae' not found/);
   });
 
