@@ -88,6 +88,10 @@ export async function fillVolume(
   }
   if (!task) return isProblem(source) ? { ...source, isWarning: true } : startTask(volume, source, context);
   const { spec, status } = task;
+  if (status.phase === 'Unknown') {
+    const message = `node ${spec.nodeName} became unreachable during the copy; the copy continues if the node returns; if its machine is gone, run 'gantry remove ${spec.nodeName}'`;
+    return { reason: nodeUnreachableReason, message, isWarning: true };
+  }
   if (isDataMissing(volume)) {
     await deleteTask(task, context);
     return startingAgain(spec.nodeName);
@@ -114,9 +118,6 @@ export async function fillVolume(
     if (waitMs > 0) return { ...failed, requeueAfterMs: waitMs };
     await deleteTask(task, context);
     return failed;
-  } else if (status.phase === 'Unknown') {
-    const message = `node ${spec.nodeName} became unreachable during the copy; the copy continues if the node returns; if its machine is gone, run 'gantry remove ${spec.nodeName}'`;
-    return { reason: nodeUnreachableReason, message, isWarning: true };
   } else if (waiting?.message && waiting.reason !== 'ContainerCreating') {
     // Without its source the task cannot start, and it would block every drain of its node.
     if (isProblem(source) && waiting.reason === 'FailedMount') {
