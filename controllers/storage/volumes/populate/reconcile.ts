@@ -152,8 +152,8 @@ async function provision(
     if (selected !== undefined) await deselect(claim, context);
     return blocked({ reason: 'ProvisioningFailed', message });
   };
-  const node =
-    source.node ?? selected ?? chooseNode({ volumes: [source.volume ?? []].flat(), isEncrypted }, context);
+  const volumes = [source.volume ?? []].flat();
+  const node = source.node ?? selected ?? chooseNode({ volumes, isEncrypted, claim }, context);
   if (node === undefined) return fail('no ready node can hold the volume');
   const placed = {
     ...claim,
