@@ -231,11 +231,13 @@ function* applications(world: World): Findings {
   for (const tenant of tenants) {
     const application = world.objects.get(Application, `${tenant}/shop`);
     if (!application) continue;
-    const { releases = [], previews = [] } = application.status;
+    const { releases = [], previews = [], attempted } = application.status;
     const head = world.branches.get(`${tenant}/main`);
+    // A rollback holds until the next commit, so it also passes over a commit that had no release yet.
+    const isHeld = head && releases.at(-1)?.restores !== undefined && attempted?.startsWith(head.commit);
     if (
       releases.some(({ phase }) => phase === 'Underway') ||
-      (head && !releases.some(({ commit }) => commit === head.commit))
+      (head && !isHeld && !releases.some(({ commit }) => commit === head.commit))
     )
       yield ['release', `${withHealth(world, application)} has not finished with the last commit`];
     if (previews.length > 0 && !world.branches.has(`${tenant}/fix`))
