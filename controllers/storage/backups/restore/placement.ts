@@ -1,5 +1,5 @@
 /**
- * Chooses the node for the new local volume of a claim that is restored in place. The claim's tasks must run
+ * Chooses the node for the new local volume of a claim that already has tasks, as after a restore. The tasks must run
  * there afterwards. Pure functions.
  */
 import { shortHash } from '../../../../api/kinds/alerts/receiver.ts';

@@ -13,9 +13,7 @@ import {
   VolumeBackup,
   VolumeRestore,
 } from '../../../../api/kinds/resources.ts';
-import { holderOf } from '../../../../api/kinds/storage/claim-hold.ts';
 import { canEncrypt, encryptsVolumes } from '../../../../api/kinds/storage/encrypted-volume.ts';
-import { nodeOfVolume, selectedNodeOf } from '../../../../api/kinds/storage/volume-names.ts';
 import { claimKeysOf } from '../../../../api/kinds/tasks/task-references.ts';
 import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { isConditionTrue, withCondition } from '../../../../api/meta/conditions.ts';
@@ -32,6 +30,7 @@ import { ignoringChanges, isApiRejection } from '../../../toolkit/ignoring-chang
 import { deletionOf, statusWrite } from '../../../toolkit/writes.ts';
 import { holdClaim, releaseClaim, switchClaims, tasksThatMount } from '../../volumes/claim-switch.ts';
 import { fillTaskOf } from '../../volumes/populate/fill.ts';
+import { holdingRestore, nodesOfClaims } from './claim-nodes.ts';
 import {
   decideRestore,
   holderFor,
@@ -60,13 +59,6 @@ export const restoreController = controller(VolumeRestore)
   .reads(Node)
   .options({ name: 'volume-restores', concurrency: 1, backoff: { baseMs: 20, maxMs: 10_000 } })
   .reconcileKey(reconcileRestore);
-
-function holdingRestore(claim: PersistentVolumeClaim): string[] {
-  const holder = holderOf(claim);
-  return holder?.startsWith(holderPrefix)
-    ? [`${claim.metadata.namespace}/${holder.slice(holderPrefix.length)}`]
-    : [];
-}
 
 function activeBeside({ metadata }: KubeObject, { cache }: Caches): string[] {
   return cache(VolumeRestore).list(metadata.namespace).filter(isActive).map(keyOf);
@@ -155,20 +147,6 @@ async function volumeOf(
   const { volumeName: name } = claim?.spec ?? {};
   const volume = name ? await client.get(PersistentVolume, { name }).catch(undefinedIfNotFound) : undefined;
   return volume?.spec.claimRef?.uid === claim?.metadata.uid ? volume : undefined;
-}
-
-function nodesOfClaims(claims: readonly PersistentVolumeClaim[], { cache }: Caches): Map<string, string> {
-  const [present, staged] = [new Map<string, string>(), new Map<string, string>()];
-  for (const claim of claims) {
-    const volume = cache(PersistentVolume).get(claim.spec.volumeName ?? '');
-    const node = volume ? nodeOfVolume(volume) : selectedNodeOf(claim);
-    const restore = cache(VolumeRestore).get(holdingRestore(claim)[0] ?? '');
-    if (node === undefined) continue;
-    if (restore && stagingName(restore) === claim.metadata.name)
-      staged.set(`${claim.metadata.namespace}/${restore.spec.claimName}`, node);
-    else present.set(keyOf(claim), node);
-  }
-  return new Map([...present, ...staged]);
 }
 
 async function act(step: RestoreStep, restore: VolumeRestore, context: ReconcileContext): Promise<void> {

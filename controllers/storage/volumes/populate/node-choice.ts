@@ -1,7 +1,6 @@
 /** Chooses the node on which a volume is filled when no scheduler has chosen one. */
 
-import { nodeFit } from '../../../../api/kinds/jobs/node-fit.ts';
-import { Node, PersistentVolume, type PersistentVolumeClaim, Task } from '../../../../api/kinds/resources.ts';
+import { Node, PersistentVolume, PersistentVolumeClaim, Task } from '../../../../api/kinds/resources.ts';
 import { canEncrypt } from '../../../../api/kinds/storage/encrypted-volume.ts';
 import { bytesOf, nodeThatHolds } from '../../../../api/kinds/storage/local-volume.ts';
 import { reachOf, unmetCondition } from '../../../../api/kinds/storage/volume-access.ts';
@@ -10,6 +9,8 @@ import { isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { keyOf } from '../../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../../api/meta/quantity.ts';
 import type { Caches } from '../../../../client/controller.ts';
+import { nodesOfClaims } from '../../backups/restore/claim-nodes.ts';
+import { restoreNode } from '../../backups/restore/placement.ts';
 
 interface Constraints {
   /** The only node that can read the source. */
@@ -23,8 +24,8 @@ interface Constraints {
 }
 
 /**
- * Returns the node that the source or a volume dictates. If neither does, returns the ready, untainted node
- * with the most disk space that no volume has reserved. Nodes that suit the claim's waiting tasks come first.
+ * Returns the node that the source or a volume dictates. If neither does, returns a node that suits the tasks
+ * that wait for the claim, or else the ready, untainted node with the most disk space that no volume has reserved.
  */
 export function chooseNode(
   { only, volumes, isEncrypted, claim }: Constraints,
@@ -38,6 +39,9 @@ export function chooseNode(
     );
   const fixed = only ?? reaches.find(({ node }) => node !== undefined)?.node;
   if (fixed !== undefined) return nodes.some(({ metadata }) => metadata.name === fixed) ? fixed : undefined;
+  const capable = nodes.filter(({ status }) => !isEncrypted || canEncrypt(status));
+  const suitable = claim && nodeForWaitingTasks(claim, capable, { cache });
+  if (suitable !== undefined) return suitable;
   const reserved = new Map<string | undefined, number>();
   for (const one of cache(PersistentVolume).list()) {
     const node = nodeThatHolds(one);
@@ -45,16 +49,22 @@ export function chooseNode(
   }
   const freeBytes = ({ metadata, status }: Node): number =>
     (resourceAmounts(status.allocatable)['ephemeral-storage'] ?? 0) - (reserved.get(metadata.name) ?? 0);
-  const able = nodes.filter((node) => acceptsVolumes(node) && (!isEncrypted || canEncrypt(node.status)));
-  able.sort((left, right) => freeBytes(right) - freeBytes(left));
-  const fits = claim ? waitingTasks(claim, { cache }).map(({ spec }) => nodeFit(spec)) : [];
-  return (able.find((node) => fits.every((fitOn) => fitOn(node) === 'wanted')) ?? able[0])?.metadata.name;
+  const able = capable.filter(acceptsVolumes);
+  return able.sort((left, right) => freeBytes(right) - freeBytes(left))[0]?.metadata.name;
 }
 
-function waitingTasks(claim: PersistentVolumeClaim, { cache }: Caches): Task[] {
-  return cache(Task)
-    .list(claim.metadata.namespace)
+function nodeForWaitingTasks(
+  claim: PersistentVolumeClaim,
+  nodes: readonly Node[],
+  { cache }: Caches,
+): string | undefined {
+  const { namespace } = claim.metadata;
+  const tasks = cache(Task)
+    .list(namespace)
     .filter((task) => task.status.phase === 'Pending' && claimKeysOf(task).includes(keyOf(claim)));
+  if (tasks.length === 0) return undefined;
+  const claimNodes = nodesOfClaims(cache(PersistentVolumeClaim).list(namespace), { cache });
+  return restoreNode(claim, { nodes, volumes: cache(PersistentVolume).list(), tasks, claimNodes });
 }
 
 function acceptsVolumes({ spec, status }: Node): boolean {

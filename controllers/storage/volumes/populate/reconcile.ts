@@ -13,6 +13,7 @@ import {
   PersistentVolumeClaim,
   StorageClass,
   Task,
+  VolumeRestore,
 } from '../../../../api/kinds/resources.ts';
 import {
   dataSourceOf,
@@ -75,6 +76,7 @@ export function populateController(): ControllerDefinition {
       cache(PersistentVolumeClaim).list().filter(waitsForData).map(keyOf),
     )
     .reads(Node)
+    .reads(VolumeRestore)
     .options({ name: 'populate' });
   for (const { resource, reads = [] } of dataSources) {
     builder.watches(resource, waitingBeside);

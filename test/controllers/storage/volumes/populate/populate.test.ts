@@ -344,4 +344,30 @@ describe('a claim whose source any node can read', () => {
     await cluster.createClaim('copy', cloneNow);
     expect((await cluster.untilDataTask()).spec.nodeName).toBe('n1');
   });
+
+  describe('and that is filled at once for a waiting task', () => {
+    const other = { name: 'other', persistentVolumeClaim: { claimName: 'other' } };
+    const on = (node: string) => ({ nodeSelector: { 'kubernetes.io/hostname': node } });
+    const nodeOfCopy = async (spec: object) => {
+      await cluster.cell.createTask('db', { ...mounts, ...spec });
+      await cluster.boundClaim('other');
+      await cluster.createClaim('copy', cloneNow);
+      return (await cluster.untilDataTask()).spec.nodeName;
+    };
+
+    it("joins the task's other claim", async () => {
+      expect(await nodeOfCopy({ volumes: [...mounts.volumes, other] })).toBe('n2');
+    });
+
+    it('uses a tainted node that the task requires', async () => {
+      const body = { spec: { taints: [{ key: 'databases', effect: 'NoSchedule' }] } };
+      await cluster.client.patch(Node, { name: 'n2' }, { type: 'merge', body });
+      const tolerations = [{ key: 'databases', operator: 'Exists' }];
+      expect(await nodeOfCopy({ ...on('n2'), tolerations })).toBe('n2');
+    });
+
+    it('uses the node with the most room if none suits the task', async () => {
+      expect(await nodeOfCopy(on('n3'))).toBe('n1');
+    });
+  });
 });
