@@ -21,6 +21,12 @@ export async function forEachInTurns<T>(
 const sliceMs = 10;
 let lastSlice = Promise.resolve();
 
+/** Waits for a turn of the event loop that no other slice of this process has. */
+function nextSlice(): Promise<void> {
+  lastSlice = lastSlice.then(nextTurn);
+  return lastSlice;
+}
+
 /**
  * Splits work of unknown duration into time slices. Only one slice of all TimeSlices runs in each turn of the event
  * loop, so the length of a turn does not depend on how much such work is in progress.
@@ -33,8 +39,7 @@ export class TimeSlice {
   }
 
   async next(): Promise<void> {
-    lastSlice = lastSlice.then(nextTurn);
-    await lastSlice;
+    await nextSlice();
     this.#startMs = systemClock.monotonicMs();
   }
 }

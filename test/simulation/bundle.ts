@@ -10,6 +10,7 @@ const modelled: Record<string, string[]> = {
   'controllers/applications/sleep/check.ts': ['haveRefsChanged'],
   'controllers/networking/ingress/proxy/self-signed.ts': ['selfSigned'],
   'controllers/toolkit/operator-program.ts': ['programProblem', 'runProgram'],
+  'lib/in-turns.ts': ['nextSlice'],
   'nodeagent/command.ts': ['tryCommand'],
   'nodeagent/fence/guard.ts': ['ensureGuard'],
   'nodeagent/shared-libraries.ts': ['sharedLibrariesOf'],

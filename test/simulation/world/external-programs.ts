@@ -8,6 +8,7 @@ import type { Application } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { MachineRequest } from '../../../controllers/autoscaling/node-pool/provider/request.ts';
 import type { ProgramCall, ProgramResult } from '../../../controllers/toolkit/operator-program.ts';
+import { nextTurn } from '../../../lib/in-turns.ts';
 import type { CommandOutcome } from '../../../nodeagent/command.ts';
 import type { ViewOrder } from '../../../nodeagent/volumes/point-in-time/make-view.ts';
 import { delay, delayBetween, kernel, Process, self } from '../kernel/kernel.ts';
@@ -29,6 +30,15 @@ export const programProblem = async () => undefined;
 export const selfSigned = async () => 'certificate';
 export const openNodePath = async () => undefined;
 export const openWhole = async () => ({ source: '/', origin: '/' });
+
+const lastSlices = new WeakMap<Process, Promise<void>>();
+
+/** Each process has its own queue of time slices. In a shared one, a killed process would block all others. */
+export function nextSlice(): Promise<void> {
+  const slice = (lastSlices.get(self()) ?? Promise.resolve()).then(nextTurn);
+  lastSlices.set(self(), slice);
+  return slice;
+}
 
 export async function makeView({ source, uid, name }: ViewOrder): Promise<string> {
   await delayBetween(50, 2000);
