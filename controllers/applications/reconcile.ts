@@ -74,8 +74,8 @@ async function ensureDeployer(
     }
     return undefined;
   } catch (error) {
-    if (hasCause(error, 'NamespaceTerminating')) return undefined;
-    if (!isApiRejection(error)) throw error;
+    // A restore can cancel the deletion of the namespace, so that error is retried too.
+    if (!isApiRejection(error) || hasCause(error, 'NamespaceTerminating')) throw error;
     return { reason: 'FailedCreate', message: `cannot run the deployer: ${messageOf(error)}` };
   }
 }
