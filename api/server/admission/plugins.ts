@@ -31,6 +31,7 @@ import { warnOfIngress, warnOfIngressClass } from './ingress-annotations.ts';
 import { admitIntegerRanges } from './integer-ranges.ts';
 import { warnOfLikelyMistakes } from './likely-mistakes.ts';
 import { admitLimits, admitResizeLimits } from './limit-ranges.ts';
+import { admitNamespaceCleanup } from './namespace-cleanup.ts';
 import { admitNamespaceDeletion, preserveNamespaceFinalizer } from './namespace-lifecycle.ts';
 import { taintNewNode } from './new-node.ts';
 import { admitNewTask, awaitTaskReferences } from './new-task.ts';
@@ -216,6 +217,7 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: populateServiceAccountSecret, stage: 'identified', kinds: [Secret], verb: 'create' },
 
   { run: admitDeletionByNode, verb: 'delete' },
+  { run: admitNamespaceCleanup, verb: 'delete' },
   { run: guardCredentialRecord, kinds: [ConfigMap], verb: 'delete' },
   { run: admitVolumeKeyDeletion, kinds: [Secret], verb: 'delete' },
   { run: admitQueueDeletion, kinds: [Queue], verb: 'delete' },

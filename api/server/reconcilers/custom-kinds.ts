@@ -192,6 +192,9 @@ export class CustomKinds {
       return true;
     }
     const decide = (current: CachedObject): Change => {
+      // A restore can cancel the CRD's deletion during this pass.
+      if (!cache.isTerminating(names.CustomResourceDefinition, definition.metadata.name))
+        return { type: 'put', object: current.parse() };
       const next = markDeleted(kind, current.parse(), {}, clock.now());
       return isDoneDeleting(next) ? { type: 'remove' } : { type: 'put', object: next };
     };

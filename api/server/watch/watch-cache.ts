@@ -167,6 +167,11 @@ export class WatchCache {
     return this.#computed.get(id) ?? this.#kindById(id);
   }
 
+  /** Whether the object is known to be terminating. It is not during a restore, which can cancel a deletion. */
+  isTerminating(kind: Parameters<typeof kindId>[0], key: string): boolean {
+    return !this.isRestoring && this.kind(kind).get(key)?.terminating === true;
+  }
+
   /**
    * Registers the cache of a kind whose objects are computed from other objects instead of being stored, such
    * as Endpoints. The caller must keep that cache up to date.

@@ -59,7 +59,11 @@ it('no asynchronous plugin is in a stage that does not wait for it', () => {
 });
 
 it('a deletion runs no plugin of creates and updates', () => {
-  expect(selected(names.ConfigMap, 'delete')).toEqual(['admitDeletionByNode', 'guardCredentialRecord']);
+  expect(selected(names.ConfigMap, 'delete')).toEqual([
+    'admitDeletionByNode',
+    'admitNamespaceCleanup',
+    'guardCredentialRecord',
+  ]);
 });
 
 it('the plugins of a kind, verb and subresource are selected once', () => {

@@ -7,6 +7,7 @@ import { isUnconfirmed } from '../../../../api/kinds/storage/volume-names.ts';
 import type { RestoreChange } from '../../../../api/meta/restore-report.ts';
 import { storedNow } from '../../../../api/server/backup/restore.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
+import { componentNames } from '../../../../api/server/user.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { openStore } from '../../../../api/store/open-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
@@ -16,6 +17,7 @@ import { silentLogger } from '../../../../lib/logger.ts';
 import { seededRandom } from '../../../../lib/random.ts';
 import { TestEtcd } from '../../../kit/etcd.ts';
 import { eventually } from '../../../kit/eventually.ts';
+import { cronTabDefinition, cronTabs, define, definitions } from '../reconcilers/crontab.ts';
 import { nodeUser, storedForm, TestServer, take } from '../test-server.ts';
 
 const core = '/api/v1/namespaces/default';
@@ -630,6 +632,55 @@ it('a restore plans again for an object that a request in flight changes, and wr
   expect((await server.post('/restore', backup)).status).toBe(200);
   expect((await server.get('/api/v1/namespaces/shop')).body.status.phase).toBe('Active');
   expect((await server.get(`${core}/configmaps/late`)).status).toBe(404);
+});
+
+/** Starts a deletion of 100 objects, and restores a backup while the store delays the first of its writes. */
+async function restoreDuring(server: TestServer, path: string, deleteAll: () => Promise<unknown>) {
+  for (let at = 0; at < 100; at++)
+    expect((await server.post(path, { metadata: { name: `item-${at}` } })).status).toBe(201);
+  const backup = await backupOf(server);
+  const { store } = server;
+  const transact = store.transact.bind(store);
+  const [started, restored] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  store.transact = async (request) => {
+    if (request.operations.some(({ type, key }) => type === 'delete' && key.includes('/item-'))) {
+      started.resolve();
+      await restored.promise;
+    }
+    return transact(request);
+  };
+  const deletion = deleteAll();
+  await Promise.race([started.promise, deletion.then(() => started.promise)]);
+  expect((await server.post('/restore', backup)).status).toBe(200);
+  restored.resolve();
+  await deletion;
+}
+
+/** The server sends 32 deletions at a time, and cannot take back those that the store has. */
+const notYetDeleted = 100 - 32;
+
+it("a restore ends the deletion of a namespace's objects", async () => {
+  const server = await start();
+  await server.post('/api/v1/namespaces', { metadata: { name: 'shop' } });
+  const path = '/api/v1/namespaces/shop/configmaps';
+  await restoreDuring(server, path, async () => {
+    await server.delete('/api/v1/namespaces/shop');
+    const user = { name: componentNames.controllers, groups: ['system:authenticated'] };
+    expect((await server.delete(path, undefined, { user })).status).toBe(409);
+  });
+  expect((await server.get(path)).body.items.length).toBeGreaterThanOrEqual(notYetDeleted);
+});
+
+it("a restore ends the deletion of a CustomResourceDefinition's objects", async () => {
+  const server = await start();
+  await define(server, cronTabDefinition());
+  await restoreDuring(server, cronTabs, () => server.delete(`${definitions}/crontabs.stable.example.com`));
+  // The server establishes another definition only after its pass over the first one.
+  await define(server, {
+    ...cronTabDefinition({}, { group: 'example.com' }),
+    metadata: { name: 'crontabs.example.com' },
+  });
+  expect((await server.get(cronTabs)).body.items.length).toBeGreaterThanOrEqual(notYetDeleted);
 });
 
 it('a backup contains every page of a large store', async () => {

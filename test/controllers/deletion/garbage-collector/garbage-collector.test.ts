@@ -314,6 +314,24 @@ describe('a deleted namespace', () => {
   const releaseTask = () =>
     plane.client.patch(Task, inTeam, { type: 'merge', body: { metadata: { finalizers: null } } });
 
+  test('deletes nothing that a restore brings back during a pass', async () => {
+    const { client } = plane;
+    await client.create(Namespace, { metadata: { name: 'team' } });
+    await client.create(Job, { metadata: inTeam, spec: { type: 'Service', template } as never });
+    await client.create(ConfigMap, { metadata: inTeam });
+    // These are the pass's own reads from before the restore, when the namespace was terminating.
+    const { metadata, ...rest } = (await team())!;
+    const deletionTimestamp = '2030-01-01T00:00:00Z';
+    const stale = {
+      ...rest,
+      metadata: { ...metadata, deletionTimestamp, finalizers: [namespaceFinalizer], resourceVersion: '1' },
+      status: { phase: 'Terminating' as const },
+    };
+    const controllers = Object.assign(plane.controllersClient(), { get: async () => stale });
+    await reconcileNamespace(stale, { client: controllers, clock: new VirtualClock() });
+    expect(await kindsLeft()).toEqual(expect.arrayContaining(['Job', 'ConfigMap']));
+  });
+
   test('keeps everything but its workloads until its pods are gone, even if the controller dies at each write', async () => {
     await deleteTeam();
     const passUntilSecondDeletion = async (): Promise<void> => {
