@@ -96,8 +96,15 @@ describe(
     });
 
     it('builds an image in the cluster', async () => {
-      await inSession(`mkdir app; printf 'FROM busybox\\nRUN echo built >/proof\\n' >app/Dockerfile
-      gantry build app -t proof:1 || { gantry why job/image-registry -n kube-system; exit 1; }`);
+      await inSession(`mkdir app; printf 'FROM busybox\\nRUN echo built >/proof\\n' >app/Dockerfile`);
+      const build = 'gantry build app -t proof:1';
+      const registry = 'job/image-registry -n kube-system';
+      await inSession(build).catch((error: Error) => {
+        // The first build starts the registry and waits 45 s for it, which is not always enough in the slow guest.
+        if (!error.message.includes('image registry is unavailable (its task is not running)')) throw error;
+        return inSession(`gantry wait ${registry} --for=condition=Available --timeout 5m || { gantry why ${registry}; exit 1; }
+        ${build}`);
+      });
       expect(
         await inSession('gantry run --no-upload --cpu 0.1 --image proof:1 -- cat /proof </dev/null'),
       ).toContain('built');
