@@ -1,6 +1,6 @@
 /**
  * The controllers delete collections only to empty a terminating namespace. A restore can cancel the namespace's
- * deletion while their request is under way, and the request must not delete what the restore has put back.
+ * deletion while their request is under way, and the request must not delete the restored objects.
  */
 import { names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';

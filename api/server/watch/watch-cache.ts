@@ -167,7 +167,7 @@ export class WatchCache {
     return this.#computed.get(id) ?? this.#kindById(id);
   }
 
-  /** Whether the object is known to be terminating. It is not during a restore, which can cancel a deletion. */
+  /** Whether the object is terminating. Returns false during a restore, because that can cancel the deletion. */
   isTerminating(kind: Parameters<typeof kindId>[0], key: string): boolean {
     return !this.isRestoring && this.kind(kind).get(key)?.terminating === true;
   }
