@@ -35,6 +35,8 @@ describe("PostgreSQL's archive", {
         await box.insert();
         await box.startArchiver();
         await box.untilSound();
+        // The proof records its result before it deletes its copy, which changes the free space.
+        await eventuallyPasses(() => box.sh('test ! -e unfinished'));
         await body(box);
       } catch (error) {
         console.error(await box.logs());
