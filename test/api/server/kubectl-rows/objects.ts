@@ -1,5 +1,11 @@
-/** Object fixtures for the kubectl rows. */
+/** Fixtures for the kubectl rows. */
 import type { Kubectl } from '../../../kit/kubectl-matrix.ts';
+
+/**
+ * The flag for a command that is expected to time out. The time also covers the requests before the command begins to
+ * wait, which can take more than a second on a busy machine.
+ */
+export const shortTimeout = '--timeout=5s';
 
 export const spec = {
   type: 'Service',

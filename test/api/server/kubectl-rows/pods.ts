@@ -1,6 +1,6 @@
 /** kubectl rows for the Pod commands that need no node agent. */
 import type { Kubectl, Row } from '../../../kit/kubectl-matrix.ts';
-import { addNode, event } from './objects.ts';
+import { addNode, event, shortTimeout } from './objects.ts';
 
 const pod = (name: string, spec: object = {}, metadata: object = {}) => ({
   apiVersion: 'v1',
@@ -137,10 +137,10 @@ export const pods: Row[] = [
       await k.says(/evicting pod [^\n]*bound/, `drain ${node} --force --dry-run=server`);
       await k.says(/True|Pending/, 'get pod bound');
       // No agent runs the Pod, so it never terminates: the eviction succeeds, but the drain times out.
-      await k.fails(/evicting pod [^\n]*bound/, `drain ${node} --force --timeout=2s`);
+      await k.fails(/evicting pod [^\n]*bound/, `drain ${node} --force ${shortTimeout}`);
       await k.says(/^bound +0\/1 +Terminating/m, 'get pod bound');
       // A forced deletion times out too, because only the node can confirm that the Pod has stopped.
-      await k.fails(/timed out/, 'delete pod bound --grace-period=0 --force --timeout=1s');
+      await k.fails(/timed out/, `delete pod bound --grace-period=0 --force ${shortTimeout}`);
       await endPod(k, 'bound');
       await k.run(`drain ${node}`);
     },
@@ -159,10 +159,10 @@ export const pods: Row[] = [
       await k.run('patch pod held --subresource=status --type=merge -p', '{"status":{"phase":"Running"}}');
       await k.fails(
         /Cannot evict pod as it would violate the pod's disruption budget/,
-        `drain ${node} --force --timeout=2s`,
+        `drain ${node} --force ${shortTimeout}`,
       );
       await k.run('delete pdb held');
-      await k.fails(/evicting pod [^\n]*held/, `drain ${node} --force --timeout=2s`);
+      await k.fails(/evicting pod [^\n]*held/, `drain ${node} --force ${shortTimeout}`);
       await k.says(/Terminating/, 'get pod held');
       await endPod(k, 'held');
     },

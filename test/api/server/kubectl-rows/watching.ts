@@ -1,6 +1,6 @@
 /** kubectl rows for commands that watch or wait for changes. */
 import type { Row } from '../../../kit/kubectl-matrix.ts';
-import { configMap, job } from './objects.ts';
+import { configMap, job, shortTimeout } from './objects.ts';
 
 export const watches: Row[] = [
   {
@@ -60,7 +60,7 @@ export const waits: Row[] = [
         k.run('patch gj waited --subresource=status --type=merge -p', status),
       ]);
       await k.says(/condition met/, 'wait gj/waited --for=jsonpath={.status.phase}=Running --timeout=60s');
-      await k.fails(/timed out/, 'wait gj/waited --for=condition=Complete --timeout=1s');
+      await k.fails(/timed out/, `wait gj/waited --for=condition=Complete ${shortTimeout}`);
       return output;
     },
   },
